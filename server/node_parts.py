@@ -33,7 +33,7 @@ from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.record import HealthRecord
-from server.monitoring.scripts import describe_script
+from server.monitoring.scripts import describe_eviction, describe_script
 from server.monitoring.stalled_timers import StalledTimers
 from server.monitoring.suspension import SuspendingHost
 from server.monitoring.timer_survey import TimerSurvey
@@ -161,6 +161,7 @@ class NodeParts:
             extends=options.extends_scripts,
             clock=now,
             report=lambda run: say(describe_script(run)),
+            report_eviction=lambda digest, size: say(describe_eviction(digest, size)),
             address_of=lambda node, number: self.serving.gateway.sockets.address_of(number) if node == me else None,
             record=None if recorder is None else recorder.did,
         )

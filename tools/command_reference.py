@@ -21,6 +21,7 @@ from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, MEMORY_FOR_READS_MAX, MEMORY_PER_BYTE_READ, TEXT_BYTES_MAX
+from kvstore.lua.instances import INSTANCES_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from messages.attachments import LONG
 from messages.kvstore.sizes import PART_BYTES_MAX
@@ -168,8 +169,13 @@ DIFFERENCES: Final = {
         "`math.randomseed(n)` and the settings of `cjson` last only until the script ends, so set them in each script.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
         "Functions have the same limits as scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
-        "Each `FCALL` runs the library's top-level code again, so keep that short. A call that changes a value which "
-        "that code has set is refused, and changes nothing. What it adds, as to a cache, lasts only for that call.",
+        "A function library keeps its variables between calls, but only in the leader's memory. So keep IDs and "
+        "counters that must not repeat in keys, as with `INCR`. The variables begin anew, as when Redis restarts, "
+        "after a failover, in and after a call that is retried because of one, and after a call that is aborted or "
+        "rolled back. A rollback can be invisible: a membership change, or a slow call that delays other clients' "
+        "pops, can make the leader undo a call and run it again.",
+        "If all libraries together exceed their [memory limit](#limits), the largest one loses its variables, and the "
+        "leader logs `library.evicted`. Each library that has been called takes at least 350 kB.",
     ),
 }
 """The differences from Redis 7.2, by heading."""
@@ -322,6 +328,7 @@ def text() -> str:
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
         "Functions": FUNCTIONS_MAX,
         "Bytes of function libraries": LIBRARIES_BYTES_MAX,
+        "Bytes of memory for the variables of all libraries, between calls": INSTANCES_BYTES_MAX,
         "Bytes per function name, or first line of a library": FUNCTION_NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,

@@ -4,7 +4,7 @@ local internal = ...
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
 local clock, getinfo, sethook, time = os.clock, debug.getinfo, debug.sethook, os.time
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
-local limit_memory, min = internal.limit_memory, math.min
+local limit_memory, max, min = internal.limit_memory, math.max, math.min
 
 local NO_MEMORY = "not enough memory"
 local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
@@ -23,6 +23,15 @@ local extends, near_s = false, NEAR_S -- whether `ends` can move; how long befor
 local memory_max = 0 -- the limit of the whole interpreter while the script runs, in bytes
 local spare = 0 -- the bytes by which the replies to its commands may still raise that limit
 local kept = 0 -- memory in use after the last full collection, in KB
+local follows_memory = false -- whether each check sets `every` by the memory in use
+
+local function interval_for_memory() -- the more memory, the longer one instruction can take
+  local steps, size = SELDOM, gcinfo()
+  while size > 2 * LARGE_KB and steps > OFTEN do
+    steps, size = steps / 2, size / 2
+  end
+  return max(steps - steps % 1, OFTEN)
+end
 
 function internal.stop(why)
   stopped = stopped or why
@@ -48,6 +57,9 @@ end
 
 local function check_limits()
   used = used + every
+  if follows_memory then
+    every = interval_for_memory()
+  end
   local now = time()
   if now ~= second or cpu_s > ends - near_s then -- reading the CPU time is a system call, and costs up to 500 steps
     second, cpu_s = now, clock()
@@ -80,6 +92,22 @@ function internal.library_call(...)
     return pcall(...)
   end
   return check_every(OFTEN, pcall(call_with_few_checks, ...))
+end
+
+if internal.keeps_library then
+  local function restore(followed, ...)
+    follows_memory = followed
+    if followed and gcinfo() > 2 * LARGE_KB then
+      return check_every(OFTEN, ...)
+    end
+    return ...
+  end
+
+  function internal.library_call(...)
+    local followed = follows_memory
+    follows_memory, every = false, SELDOM
+    return restore(followed, pcall(...))
+  end
 end
 
 -- By whether the CPU time must be read again, a C function from the last reading to the current one. A branch would
@@ -115,13 +143,14 @@ function internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_exte
   used, allowed, extends, stopped = 0, steps_max, may_extend, nil
   plan(seconds_max, internal.long_s)
   limit_memory(memory_max)
-  every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much
+  follows_memory = internal.keeps_library
+  every = follows_memory and interval_for_memory() or full_memory and OFTEN or SELDOM
   sethook(check_limits, "", every)
 end
 
 function internal.finish() -- returns the reason for an abort, if any, and the steps used
   sethook()
-  if gcinfo() > kept + LARGE_KB then
+  if gcinfo() > kept + max(LARGE_KB, internal.keeps_library and kept / 2 or 0) then
     collectgarbage()
     kept = gcinfo()
   end

@@ -51,7 +51,9 @@ class NodeSupervisor(Supervisor):
         report: Callable[[ScriptRun], None],
         address_of: Callable[[str, int], str | None],
         record: Callable[[str, str, object], None] | None = None,
+        report_eviction: Callable[[str, int], None] = lambda *_: None,
     ) -> None:
+        self._report_eviction: Final = report_eviction
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
         self._bystanders: Final = ScriptThrottle(time_limit_ms / 1000)
         """The discarded or slow scripts whose clients had left before they began. Only the calls of departed clients
@@ -67,7 +69,7 @@ class NodeSupervisor(Supervisor):
         """The calls of the current request that are charged if they fail."""
         self._long: list[ScriptRun] = []
         """The latest long call, if any."""
-        self._postpones = False
+        self._postpones = self._is_untried = False
         self._slow: Final[deque[Hashable]] = deque(maxlen=_SLOW_SCRIPTS_MAX)
         """The scripts, each with a first key, whose previous call took `SHARED_BATCH_S` or more."""
 
@@ -82,9 +84,12 @@ class NodeSupervisor(Supervisor):
             address = self._address_of(*caller.origin) if caller else None  # now, before the client times out
             self._running = ScriptRun(call, at, address, throttle if short else None, is_abandoned)
         self._postpones = short is None and call.follows_pops
+        self._is_untried = False
         if self._postpones:
             is_slow = self._slow and key_of(call) in self._slow
-            return Allowance(seconds_max=0 if is_slow else min(SHARED_BATCH_S, left_s), postpones=True)
+            self._is_untried = bool(is_slow and call.function)
+            seconds_max = 0 if is_slow else min(SHARED_BATCH_S, left_s)
+            return Allowance(seconds_max=seconds_max, postpones=True, is_untried=self._is_untried)
         return short or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
 
     def end(self, commands: int, error: str, /, *, cause: Cause | None, is_long: bool) -> bool:
@@ -104,7 +109,13 @@ class NodeSupervisor(Supervisor):
                 self._long = [run]
         if (is_timed_out or is_long) and self._record is not None:
             error = error if is_timed_out else ""
-            timed = ScriptTimed(number=self._number, commands=commands, error=error, is_postponed=is_postponed)
+            timed = ScriptTimed(
+                number=self._number,
+                commands=commands,
+                error=error,
+                is_postponed=is_postponed,
+                is_untried=self._is_untried,
+            )
             self._record("scripts", "end", timed)
         return is_timed_out or is_long
 
@@ -128,6 +139,10 @@ class NodeSupervisor(Supervisor):
         """Count the latest long call as aborted, because its client will send it again."""
         self._runs, self._long = self._long, []
         self.end_request(Cause.CLIENT_LEFT)
+
+    def note_eviction(self, digest: str, size: int, /) -> None:
+        """Report that a library has lost its variables."""
+        self._report_eviction(digest, size)
 
     def _note_abort(self, run: ScriptRun, cause: Cause) -> None:
         has_left, is_quick = cause is Cause.CLIENT_LEFT, run.seconds < QUICK_S

@@ -84,6 +84,8 @@ class ScriptTimed(Struct, frozen=True, kw_only=True, omit_defaults=True):
     error: str
     """The error with which it was stopped; empty if it had enough time."""
     is_postponed: bool = False
+    is_untried: bool = False
+    """True if it is a function that was postponed before it began, so that its library has kept its variables."""
 
 
 class CommandWatch(Protocol):
@@ -110,6 +112,8 @@ class Allowance(Struct, frozen=True, kw_only=True):
     """The error at any of these limits."""
     postpones: bool = False
     """True if a call that reaches them gets no error, but starts again in the next batch."""
+    is_untried: bool = False
+    """True if the call is a function's, and is postponed before it begins."""
     watch: CommandWatch | None = None
 
 
@@ -132,6 +136,9 @@ class Supervisor:
     def note_withdrawal(self) -> None:
         """Note that the changes of the latest long call were discarded, because its client had timed out."""
 
+    def note_eviction(self, digest: str, size: int, /) -> None:
+        """Note that a library of this many bytes has lost its variables at the memory limit."""
+
 
 class ReplayedSupervisor(Supervisor):
     """A supervisor that ends each script where the trail says, whatever the speed of this machine."""
@@ -148,7 +155,11 @@ class ReplayedSupervisor(Supervisor):
             return Allowance()
         commands_max = timed.commands if timed.error else math.inf
         return Allowance(
-            seconds_max=_REPLAY_S, commands_max=commands_max, error=timed.error, postpones=timed.is_postponed
+            seconds_max=_REPLAY_S,
+            commands_max=commands_max,
+            error=timed.error,
+            postpones=timed.is_postponed,
+            is_untried=timed.is_untried,
         )
 
     def end(self, _commands: int, _error: str, /, **_: object) -> bool:

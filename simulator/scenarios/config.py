@@ -132,6 +132,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Connections per second that use names with any bytes, and commands that a node answers itself, such as INFO."""
     bursts: float = 0.0
     """Bursts per second of clients that read the time and draw random numbers. They need exact monotonic clocks."""
+    function_calls: float = 0.0
+    """Clients per second that call, abort or reload a function library that keeps a variable."""
     presence: float = 0.0
     """Times per second that a client renews its ephemeral keys, and that one counts the `resumable` subscribers.
 

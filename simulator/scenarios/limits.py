@@ -100,6 +100,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "logins": (0, 100),
     "hard_names": (0, 100),
     "bursts": (0, 100),
+    "function_calls": (0, 100),
     "presence": (0, 100),
     "breaks": (0, 100),
     "slow": (0, 100),
@@ -264,7 +265,7 @@ def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
         yield f"`redis.control` cannot be combined with `redis.{field}`."
     for field in (
         field
-        for field in ("logins", "ranked", "object_calls", "bursts", "presence")
+        for field in ("logins", "ranked", "object_calls", "bursts", "function_calls", "presence")
         if redis.password_changes and getattr(redis, field)
     ):
         yield f"`redis.password_changes` cannot be combined with `redis.{field}`, whose clients have no password."

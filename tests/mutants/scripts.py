@@ -64,7 +64,7 @@ SCRIPTS: Final = (
         name="script-is-run-twice",
         file=_SCRIPTS,
         right="""\
-        if found.stopped == "memory":
+        if found.stopped == "memory" and not scripts.keeps_variables:
             context.overlay.rollback_to(before)
 """,
         wrong="        if True:\n",

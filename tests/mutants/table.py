@@ -43,6 +43,7 @@ from tests.mutants.health import HEALTH
 from tests.mutants.hedging import HEDGING
 from tests.mutants.inline_hashes import INLINE_HASHES
 from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
+from tests.mutants.libraries import LIBRARIES
 from tests.mutants.limits_of_transfers import LIMITS_OF_TRANSFERS
 from tests.mutants.logins import LOGINS
 from tests.mutants.majorities import MAJORITIES
@@ -105,6 +106,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *INLINE_HASHES,
     *HARD_NAMES,
     *BURSTS,
+    *LIBRARIES,
     *PRESENCE,
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,

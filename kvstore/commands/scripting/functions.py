@@ -1,6 +1,6 @@
 """Function commands: `FUNCTION`, `FCALL` and `FCALL_RO`. A function runs like a script, with the same limits."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 import msgspec
@@ -47,7 +47,7 @@ def fcall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     only_reads = is_read_only(arguments[0], function.flags)
     code = context.record(LIBRARY + function.library)
     assert code is not None, "a library and its functions change together"
-    _compile(context, function.digest, code)
+    _compile(context, function.digest, code, is_for_function=True)
     keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
     digest = LIBRARY_PREFIX + function.digest
     return run_code(
@@ -66,11 +66,21 @@ def function_load(context: ExecutionContext, arguments: tuple[str, ...]) -> Outc
         raise CommandError(f"ERR Library '{name}' already exists")
     new = libraries.without(old, [name])
     libraries.add(new, _register(context, name, code))
-    return replies.bulk(name), libraries.changes_between(old, new)
+    return replies.bulk(name), _replace(context, old, new, [name])
 
 
-def _compile(context: ExecutionContext, digest: str, code: str) -> None:
-    problem = compile_code(context, LIBRARY_PREFIX + digest, code)
+def _replace(
+    context: ExecutionContext, old: Mapping[str, str], new: Mapping[str, str], names: Iterable[str]
+) -> list[Change]:
+    """Return the changes from `old` to `new`. The named libraries lose their variables, even if their code stays."""
+    changes = libraries.changes_between(old, new)
+    codes = [old[LIBRARY + name] for name in names if LIBRARY + name in old]
+    context.script_runner.libraries.discard(LIBRARY_PREFIX + sha1hex(code) for code in codes)
+    return changes
+
+
+def _compile(context: ExecutionContext, digest: str, code: str, *, is_for_function: bool = False) -> None:
+    problem = compile_code(context, LIBRARY_PREFIX + digest, code, is_for_function=is_for_function)
     if problem is not None:
         raise CommandError(f"ERR Error compiling function: {problem}")
 
@@ -96,14 +106,15 @@ def function_delete(context: ExecutionContext, arguments: tuple[str, ...]) -> Ou
     old = context.overlay.functions()
     if LIBRARY + arguments[2] not in old:
         raise CommandError("ERR Library not found")
-    return OK, libraries.changes_between(old, libraries.without(old, [arguments[2]]))
+    return OK, _replace(context, old, libraries.without(old, [arguments[2]]), [arguments[2]])
 
 
 def function_flush(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """FUNCTION FLUSH [ASYNC | SYNC]; both modes behave the same."""
     if _last_option(arguments, 2, "sync") not in {"async", "sync"}:
         raise CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
-    return OK, libraries.changes_between(context.overlay.functions(), {})
+    old = context.overlay.functions()
+    return OK, _replace(context, old, {}, libraries.codes(old))
 
 
 def _last_option(arguments: tuple[str, ...], position: int, default: str) -> str:
@@ -223,7 +234,7 @@ def _restore(context: ExecutionContext, codes: Iterable[str], policy: str) -> li
     new = {} if policy == "flush" else libraries.without(old, taken)
     for library in restored.values():
         libraries.add(new, library)
-    return libraries.changes_between(old, new)
+    return _replace(context, old, new, libraries.codes(old) if policy == "flush" else taken)
 
 
 def _subcommand(name: str, arity: int, flags: str, summary: str, run: Handler, usage: str = "") -> Command:

@@ -12,6 +12,7 @@ from simulator.explore.generation.situations.bursts import bursts
 from simulator.explore.generation.situations.closed_connections import lost_reports
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
+from simulator.explore.generation.situations.libraries import libraries
 from simulator.explore.generation.situations.lone_verdicts import lone_verdicts
 from simulator.explore.generation.situations.lost_majorities import needed_outvoted, resumed_leaders
 from simulator.explore.generation.situations.object_timers import object_timers
@@ -59,6 +60,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "watched_members": Added(0.002, watched_members, "transactions that watch hashes whose fields are records"),
     "without_sessions": Added(0.002, without_sessions, "resumable clients whose cluster is too old for sessions"),
     "nested_frames": Added(0.001, nested_frames, "frames whose JSON overflows the decoder's stack"),
+    "libraries": Added(0.005, libraries, "functions that keep variables, through aborts, reloads and failovers"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

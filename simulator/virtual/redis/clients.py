@@ -20,6 +20,7 @@ from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.hard_names import HardNames
+from simulator.virtual.redis.libraries import LibraryClients
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.nested_frames import send_nested_frames
@@ -122,6 +123,8 @@ class RedisClients:
             HardNames(world, self.logins, rate, Random(f"{self._seed}/names"))
         if rate := self._options.bursts:
             Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"), has_stale_reads=self.has_stale_reads)
+        if rate := self._options.function_calls:
+            LibraryClients(world, self.logins, rate, Random(f"{self._seed}/libraries"))
         if rate := self._options.presence:
             Presence(world, self.logins, self.resumable_subscribers, rate, Random(f"{self._seed}/presence"))
         send_nested_frames(world, self._options.nested_frames, Random(f"{self._seed}/nested"))
@@ -257,7 +260,8 @@ class RedisClients:
     @property
     def is_in_burst(self) -> bool:
         """True while the clients of a burst still send requests, which they may do after the scenario's lifetime."""
-        return bool(self._options.bursts or self._options.presence) and self.logins.has_clients
+        options = self._options
+        return bool(options.bursts or options.function_calls or options.presence) and self.logins.has_clients
 
     def not_served_by(self, nodes: Iterable[NodeId]) -> str | None:
         """Describe which of the nodes have not served a client since the last fault; return None if all have."""

@@ -147,7 +147,7 @@ def _effect(call: Call, reply: object) -> _Writes | None:
     if call.transaction is not None:
         commands = (_words(each) if isinstance(each, Call) else ("GET",) for each in call.transaction.calls)
         return _writes(tuple(commands), reply)
-    if is_script and call.arguments[0] == "EVAL" and call.arguments[1] not in scripts.DIGESTS.values():
+    if is_script and not scripts.is_known(call.arguments):
         return None  # of a client that keeps no history
     if is_script and reply is _UNKNOWN:
         return _writes(scripts.maybe_done(words) or (), reply)

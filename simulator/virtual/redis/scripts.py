@@ -63,6 +63,11 @@ def text_of(command: Command) -> str:
     return DIGESTS.get(command[1], command[1])
 
 
+def is_known(command: Command) -> bool:
+    """Return True if an EVAL, EVALSHA or FCALL command runs code of this module."""
+    return command[1] == "together" or text_of(command) in DIGESTS.values()
+
+
 def together(text: str, commands: Sequence[Command]) -> Command:
     """Return the EVALSHA command that makes the script `text` run `commands`."""
     return call(text, commands[0][1], *(word for command in commands for word in (str(len(command)), *command)))

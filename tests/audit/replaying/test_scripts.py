@@ -12,6 +12,9 @@ from typed_raft import connect
 from typed_raft.testing import LocalCluster
 
 ENDLESS = "for n = 1, math.huge do redis.call('sadd', KEYS[1] .. n, n) end"
+COUNTER = """#!lua name=counter
+local n = 0
+redis.register_function('count', function(_, args) n = n + 1 while args[1] do end return n end)"""
 
 
 def run(*words) -> str:
@@ -25,6 +28,11 @@ def run(*words) -> str:
 def test_trail_with_aborted_and_throttled_scripts_replays(tmp_path):
     options = ["--trail", "full", "--script-time-limit", "200ms"]
     with LocalCluster(1, directory=tmp_path, options=options) as cluster, connect(cluster.addresses) as store:
+        store.function_load(COUNTER)
+        assert [store.fcall("count", 0) for _ in range(2)] == [1, 2]
+        with pytest.raises(redis.ResponseError, match="exceeded its time limit"):
+            store.fcall("count", 0, "endless")
+        assert store.fcall("count", 0) == 1
         throttled = 0
         while throttled < 10:
             with pytest.raises(redis.ResponseError, match="exceeded its time limit") as raised:

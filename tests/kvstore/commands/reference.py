@@ -18,6 +18,7 @@ from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.lua.runner import ScriptRunner
 
 SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server")
 """The server to compare with."""
@@ -121,6 +122,7 @@ class Ours:
     def reset(self) -> None:
         """A new connection to an empty keyspace."""
         self.keyspace, self._missing_keys = Keyspace(), MissingKeys()
+        self._scripts = ScriptRunner()
         self.session = ClientConnection(id=1, node=StubNode(), in_flight_max=self._together, batch_max=self._together)
         self._index = 0
 
@@ -141,6 +143,7 @@ class Ours:
                 now_ms=now_ms,
                 missing_keys=self._missing_keys,
                 subscribers=subscribers,
+                scripts=self._scripts,
             )
             for number, call in calls:
                 self.session.answer(number, batch.execute(call))

@@ -1,36 +1,13 @@
-"""Functions are replicated as records, keep no state, and have the limits, rollback and permissions of scripts."""
+"""Functions are replicated as records, and have the limits, rollback and permissions of scripts."""
 
 import pytest
 
 from kvstore.commands.scripting import libraries
 from kvstore.execution.errors import OUT_OF_MEMORY
-from kvstore.executor import BatchExecutor
-from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
 from kvstore.store.report_wait import _counts
 from messages.kvstore.call import Call
-
-
-def library(body: str, before: str = "", name: str = "lib", function: str = "f") -> str:
-    return f"#!lua name={name}\n{before} redis.register_function('{function}', function(keys, args) {body} end)"
-
-
-class Store:
-    """A keyspace that executes each command as a log entry of its own."""
-
-    def __init__(self) -> None:
-        self.keyspace = Keyspace()
-        self.options = {}
-
-    def __call__(self, *words: str, **fields) -> str:
-        self.batch = BatchExecutor(self.keyspace, index=1, now_ms=1, **self.options)
-        reply = self.batch.execute(Call(db=0, protocol=2, arguments=words, **fields))
-        assert self.batch.failures == []
-        self.keyspace.apply(self.batch.changes)
-        return reply
-
-    def load(self, body: str, before: str = "", **names: str) -> str:
-        return self("FUNCTION", "LOAD", library(body, before, **names))
+from tests.kvstore.commands.scripting.function_store import Store, library
 
 
 @pytest.fixture
@@ -52,33 +29,6 @@ def test_replica_that_has_only_the_replicated_records_can_call_a_loaded_lua_func
 @pytest.mark.parametrize(
     ("before", "body"),
     [
-        ("local state = 0", "state = state + 1"),
-        ("local state = 0", "state = state + 1 error('x')"),
-        ("local state = 'a'", "state = state .. 'a'"),
-        ("local state = true", "state = nil"),
-        ("local state = {n = 0}", "state.n = state.n + 1"),
-        ("local state = {n = 0}", "state = {n = state.n + 1}"),
-        ("local state = {is_taken = false}", "state.is_taken = true"),
-        ("local state = {1, 2}", "table.remove(state)"),
-        ("local state = {{n = 0}} state.own = state", "state[1].n = 1"),
-        ("local state = {[{n = 0}] = true}", "next(state).n = 1"),
-        ("local state = 0 local tools = {add = function() state = state + 1 end}", "tools.add()"),
-        (
-            "local state = {n = 0} for i = 1, 3000 do state = {state} end",
-            "local t = state while t[1] do t = t[1] end t.n = 1",
-        ),
-    ],
-)
-def test_function_that_changes_a_variable_of_its_library_is_refused_and_changes_nothing(store, before, body) -> None:
-    store.load(f"redis.call('set', 'a', 1) {body}", before)
-    assert store("FCALL", "f", "0").startswith("-ERR the function has changed its library's variable 'state'")
-    assert not store.batch.changes
-    assert store("EVAL", "return 1", "0") == ":1\r\n"
-
-
-@pytest.mark.parametrize(
-    ("before", "body"),
-    [
         ("local floor", "floor = floor or math.floor return floor(7.5)"),
         ("local is_ready, n = false", "if not is_ready then is_ready, n = true, 7 end return n"),
         ("local cache = {}", "cache.n = cache.n or 7 return cache.n"),
@@ -90,11 +40,6 @@ def test_function_that_changes_a_variable_of_its_library_is_refused_and_changes_
 def test_function_may_read_its_librarys_variables_and_fill_in_missing_values(store, before, body) -> None:
     store.load(body, before)
     assert [store("FCALL", "f", "0") for _ in range(2)] == [":7\r\n"] * 2
-
-
-def test_function_that_follows_the_advice_of_the_refusal_works(store) -> None:
-    store.load("local step = 0 step = step + 1 return redis.call('incrby', keys[1], step)")
-    assert [store("FCALL", "f", "1", "sequence") for _ in range(2)] == [":1\r\n", ":2\r\n"]
 
 
 def test_failed_lua_function_keeps_its_writes(store) -> None:

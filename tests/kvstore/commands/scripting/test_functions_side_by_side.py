@@ -6,6 +6,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from kvstore.rdb.primitives import FUNCTION, encode_string, seal_payload
 from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
 from tests.kvstore.commands.strategies_functions import FUNCTION_COMMANDS
 from tests.sizes import sized
@@ -55,3 +56,42 @@ def test_function_dump_is_restorable_between_redis_and_this_server(real: Real) -
         [(_, payload)] = replies(source.ask(request("FUNCTION", "DUMP")))
         restore = request("FUNCTION", "FLUSH") + request("FUNCTION", "RESTORE", payload)
         assert target.ask(restore + request("FCALL", "f", "0")) == b"+OK\r\n+OK\r\n:600\r\n"
+
+
+STATEFUL = """#!lua name={0}
+local count, from_nil, cache, scratch = 0, nil, {{}}, {{prefix = ''}}
+local function key_of(id) return scratch.prefix .. id end
+redis.register_function('{0}', function(_, args)
+  count, from_nil, scratch.prefix = count + 1, (from_nil or 0) + 1, args[1]
+  cache[args[1]] = cache[args[1]] or redis.call('incr', key_of('loads'))
+  if args[1] == 'fail' then return redis.error_reply('NO ' .. count) end
+  return {{count, from_nil, cache[args[1]], args[1] == 'large' and #('x'):rep(3e6)}}
+end)
+redis.register_function{{function_name = '{0}_ro', flags = {{'no-writes'}}, callback = function() return count end}}
+"""
+
+
+@pytest.mark.parametrize("together", [1, 1000])
+def test_variables_of_libraries_last_as_long_as_in_redis(real: Real, together: int) -> None:
+    one, two = STATEFUL.format("one"), STATEFUL.format("two")
+    dump = seal_payload(bytes([FUNCTION]) + encode_string(one))
+    changes = [
+        *([("FUNCTION", "LOAD", code)] for code in (one, two, one)),
+        *([("FUNCTION", "LOAD", "REPLACE", one + end)] for end in ("", "-- changed", "(", "")),
+        [("FUNCTION", "LOAD", "REPLACE", one.replace("'one_ro'", "'two'"))],
+        *([("FUNCTION", "RESTORE", dump, policy)] for policy in ("APPEND", "REPLACE", "FLUSH")),
+        [("FUNCTION", "LOAD", two), ("SCRIPT", "FLUSH"), ("FLUSHALL",)],
+        [("FUNCTION", "DELETE", "two"), ("FUNCTION", "LOAD", two)],
+        [("MULTI",), ("FCALL", "one", "0", "a"), ("FUNCTION", "LOAD", "REPLACE", one), ("EXEC",)],
+        [("FUNCTION", "FLUSH"), ("FUNCTION", "RESTORE", dump), ("FUNCTION", "LOAD", two)],
+    ]
+    uses = [("FCALL", name, "0", word) for name in ("one", "two") for word in ("a", "fail", "large", "a")]
+    calls = [("FUNCTION", "FLUSH")]
+    for change in changes:
+        calls += [*change, *uses, ("FCALL_RO", "one_ro", "0")]
+    real.reset()
+    data = b"".join(request(*words) for words in calls)
+    for words, mine, theirs in zip(
+        calls, replies(Ours(together=together).ask(data)), replies(real.ask(data)), strict=True
+    ):
+        assert comparable(words, mine) == comparable(words, theirs), words

@@ -1,0 +1,123 @@
+"""A leader keeps the variables of a library, and discards them when they may disagree with the keys."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from kvstore.lua import instances
+from kvstore.lua.instances import LibraryInstances
+from kvstore.lua.runner import ScriptRunner
+from kvstore.lua.supervisor import Allowance, ReplayedSupervisor, ScriptTimed, Supervisor
+from messages.entry import Entry
+from messages.kvstore.call import Transaction
+from tests.kvstore.commands.scripting.function_store import Store, library
+from tests.kvstore.single_leader import Leader, call
+
+COUNT = "n = n + 1 if args[1] then loadstring(args[1])() end return n"
+"""A function that counts its calls, and runs the code in its argument."""
+
+
+def counter(runner: ScriptRunner | None = None) -> Store:
+    store = Store(runner)
+    store.load(COUNT, "local n = 0")
+    assert count(store) == 1
+    return store
+
+
+def count(store: Store, *code: str, **fields) -> int:
+    return int(store("FCALL", "f", "0", *code, **fields)[1:])
+
+
+def test_each_store_has_one_instance_whichever_thread_calls_it() -> None:
+    store, other = counter(), counter()
+    with ThreadPoolExecutor(1) as thread:
+        assert thread.submit(count, store).result() == 2
+    assert (count(store), count(other)) == (3, 2)
+
+
+def test_function_that_needs_much_memory_runs_once() -> None:
+    store = counter()
+    assert count(store, "redis.call('incr', 'runs') local _ = ('x'):rep(2e7)") == 2
+    assert store("GET", "runs") == "$1\r\n1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("code", "following"),
+    [
+        ("while true do end", 1),
+        ("local _ = ('x'):rep(1e9)", 1),
+        ("redis.call('set', 'a', 1) redis.call('setrange', 'a', 1e9, 'x')", 1),
+        ("for i = 1, 7 do redis.call('setrange', i, 8e6, 'x') end", 1),
+        ("redis.call('setrange', 'a', 1e9, 'x')", 3),
+        ("redis.call('set', 'a', 1) error('x')", 3),
+    ],
+)
+def test_failed_call_resets_only_its_own_library_and_only_if_it_is_undone(code: str, following: int) -> None:
+    store = counter()
+    store.load(COUNT, "local n = 0", name="other", function="g")
+    store("FCALL", "g", "0")
+    assert store("FCALL", "f", "0", code).startswith("-")
+    assert (count(store), store("FCALL", "g", "0")) == (following, ":2\r\n")
+
+
+def test_transaction_that_is_rolled_back_resets_the_libraries_that_it_has_called() -> None:
+    store = counter()
+    calls = (call("FCALL", "f", "0"), *(call("SETRANGE", key, "8000000", "x") for key in "abcdefg"))
+    assert store("EXEC", transaction=Transaction(calls=calls, watched=())).startswith("-ERR")
+    assert count(store) == 1
+
+
+def test_batch_that_a_membership_change_overtakes_runs_again_with_new_variables() -> None:
+    leader = Leader(scripts=ScriptRunner())
+    writes = call("FCALL", "f", "0", "redis.call('incr', 'a')")
+    assert leader.ask(call("FUNCTION", "LOAD", library(COUNT, "local n = 0")), writes)[1] == ":1\r\n"
+    leader.take(writes)
+    leader.consensus.take()
+    leader.records.apply(Entry(term=1))
+    leader.led.overtaken(leader.records.last_applied)
+    leader.led.applied(leader.records.last_applied)
+    assert leader.ask(writes) == [":2\r\n"]
+
+
+def test_retry_has_variables_of_its_own_and_resets_those_that_missed_it() -> None:
+    store = counter()
+    assert [count(store), count(store, is_retry=True), count(store), count(store)] == [2, 1, 1, 2]
+
+
+@pytest.mark.parametrize(("is_untried", "following"), [(True, 2), (False, 1)])
+def test_replay_of_a_postponed_call_resets_the_variables_only_if_it_had_begun(is_untried: bool, following: int) -> None:
+    timed = ScriptTimed(number=3, commands=0, error="ERR late", is_postponed=True, is_untried=is_untried)
+    store = counter(ScriptRunner(None, ReplayedSupervisor([timed], lambda *_: None)))
+    assert store("FCALL", "f", "0") == ""
+    assert count(store) == following
+
+
+def test_largest_library_is_evicted_at_the_memory_bound(monkeypatch) -> None:
+    monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 5_000_000)
+    evicted = []
+    libraries = LibraryInstances(lambda _, size: evicted.append(size))
+    store, sizes = counter(ScriptRunner(libraries=libraries)), []
+    store.load(
+        "cache[#cache + 1] = ('x'):rep(1e5) .. #cache return #cache", "local cache = {}", name="big", function="g"
+    )
+    for number in range(2, 100):
+        sizes.append(int(store("FCALL", "g", "0")[1:]))
+        assert count(store) == number
+        assert libraries.bytes <= 5_000_000
+    assert 20 < max(sizes) < 50
+    assert sizes[1:].count(1) == len(evicted) > 0
+    store("FUNCTION", "FLUSH")
+    assert libraries.bytes == 0
+
+
+def test_limits_are_checked_more_often_while_a_library_holds_much_memory() -> None:
+    class FewSteps(Supervisor):
+        def begin(self, call, _left_s, /) -> Allowance:
+            return Allowance(steps_max=100 if call.arguments else None)
+
+    store = Store(ScriptRunner(None, FewSteps()))
+    store.load("for i = 1, 400 do end return #text", "local text = ('x'):rep(2e7)")
+    store.load("for i = 1, 400 do end return 0", name="small", function="g")
+    assert count(store) == 20_000_000
+    assert store("FCALL", "g", "0", "limited") == ":0\r\n"
+    assert "exceeded" in store("FCALL", "f", "0", "limited")
