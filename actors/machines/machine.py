@@ -164,8 +164,12 @@ class Machine:
         return f"{self.name}@{self.digest}"
 
 
-machine_of: Final[Callable[[type], Machine]] = cache(Machine)
-"""Returns the one machine of a state class."""
+_machine_of: Final[Callable[[type], Machine]] = cache(Machine)
+
+
+def machine_of(cls: type | Machine) -> Machine:
+    """Return the one machine of a state class. A replay passes a machine of its own."""
+    return cls if isinstance(cls, Machine) else _machine_of(cls)
 
 
 def machine_from(environment: Mapping[str, str]) -> Machine | None:
@@ -179,7 +183,7 @@ def machine_from(environment: Mapping[str, str]) -> Machine | None:
     if str(Path.cwd()) not in sys.path:
         sys.path.append(str(Path.cwd()))
     try:
-        return machine_of(resolve_name(name))
+        return _machine_of(resolve_name(name))
     except Exception as error:
         reason = error if isinstance(error, MachineError) else f"{type(error).__name__}: {error}"
         raise MachineError(f"{VARIABLE}={name} cannot be used: {reason}{_file_note(name)}") from error

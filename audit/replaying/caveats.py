@@ -11,8 +11,7 @@ from audit.reading.times import Times, times_of
 from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.divergence import Divergence
 from audit.replaying.points import Cut
-from audit.replaying.releases import advice, other_release
-from recording import source_digest
+from audit.replaying.releases import advice, has_other_code, other_release
 from trail.format import VIRTUAL
 
 _TOGETHER_S: Final = 0.5
@@ -27,7 +26,7 @@ def replay_caveats(trail: NodeTrail, divergence: Divergence | None, effect: str 
         where = f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. {effect}"
         release = other_release(trail)
         yield f"{where}; `audit verify` has the details" if release is None else f"{where}. {advice(release)}"
-    elif trail.opened is not None and trail.opened.code != source_digest():
+    elif has_other_code(trail):
         yield "recorded by different code: no output differs up to this point, but the actors' state may"
 
 

@@ -1,21 +1,51 @@
 """The user's machine of a trail. A trail is data, so it never decides by itself which code is imported."""
 
 import os
+from collections.abc import Callable
+from contextlib import suppress
+from typing import override
 
 from msgspec import UNSET
 
+from actors.machine_crashes import Crash, crash_of
 from actors.machines.errors import MachineError
-from actors.machines.machine import VARIABLE, Machine, machine_from
+from actors.machines.machine import VARIABLE, Kind, Machine, machine_from
 from audit.reading.records import Opened
 
 
-def machine_in(opened: Opened) -> Machine | None:
-    """Return the machine, or None for the key-value map. Raises MachineError unless `RAFT_MACHINE` has its code."""
+class ReplayedMachine(Machine):
+    """The current code of a machine, under the digest of the recorded code, so that the recorded log fits it."""
+
+    def __init__(self, cls: type, digest: str) -> None:
+        super().__init__(cls)
+        self.digest = digest  # type: ignore[misc]  # final everywhere but in a replay
+        self.on_crash: Callable[[Crash, Exception], object] = lambda _crash, _error: None
+        """Called at once after a request has crashed, while the state is as the request has left it."""
+
+    @override
+    def execute(
+        self, state: object, kind: Kind, name: str, arguments: str, refusals: list[ValueError] | None = None
+    ) -> tuple[str, Exception | None]:
+        """Execute a request, and report a crash to `on_crash`."""
+        outcome, error = super().execute(state, kind, name, arguments, refusals)
+        if error is not None:
+            self.on_crash(crash_of(self, kind, name, arguments, error), error)
+        return outcome, error
+
+
+def machine_in(opened: Opened) -> ReplayedMachine | None:
+    """Return the machine that `RAFT_MACHINE` names, or None for the key-value map. Raises MachineError."""
     if opened.machine is UNSET:
         return None
     name, _, digest = opened.machine.partition("@")
     if (machine := machine_from(os.environ)) is None:
         raise MachineError(f"it ran a user's machine; to import that, set {VARIABLE}={name!r}")
-    if machine.digest != digest:
-        raise MachineError(f"it ran {opened.machine!r}, but {VARIABLE} has other code, {machine.label!r}")
-    return machine
+    return ReplayedMachine(machine.cls, digest)
+
+
+def is_machine_edited(opened: Opened) -> bool:
+    """Return True if `RAFT_MACHINE` names other code than the replica ran."""
+    with suppress(MachineError):  # a replay reports that
+        if opened.machine is not UNSET and (machine := machine_from(os.environ)) is not None:
+            return machine.digest != opened.machine.partition("@")[2]
+    return False

@@ -3,6 +3,7 @@
 from typing import Final
 
 from audit.reading.trails import NodeTrail
+from audit.replaying.machines import is_machine_edited
 from recording import source_digest
 from util.version import VERSION
 
@@ -31,6 +32,11 @@ def other_release(trail: NodeTrail) -> str | None:
     if opened is None or opened.recorded_by == VERSION or opened.code == source_digest():
         return None
     return opened.recorded_by
+
+
+def has_other_code(trail: NodeTrail) -> bool:
+    """Return True if the actors or the user's machine have other code now than when the trail was recorded."""
+    return trail.opened is not None and (trail.opened.code != source_digest() or is_machine_edited(trail.opened))
 
 
 def advice(release: str) -> str:

@@ -1,8 +1,9 @@
 """Test harness that delivers recorded messages to a single actor and returns its output for comparison."""
 
+import io
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from typing import Final, TypeAlias
 
 import msgspec
@@ -41,6 +42,13 @@ def breakpoints_ignored() -> Iterator[None]:
         yield
     finally:
         sys.breakpointhook = hook
+
+
+@contextmanager
+def silenced() -> Iterator[None]:
+    """Turn a user's `print` and `breakpoint()` off, for code that runs once more only to be checked."""
+    with breakpoints_ignored(), redirect_stdout(unwanted := io.StringIO()), redirect_stderr(unwanted):
+        yield
 
 
 def _port_result(text: str) -> PortResult:

@@ -57,6 +57,7 @@ def _of_trails(summary: Summary) -> Iterator[Anomaly]:
 
 
 def _of_replicas(summary: Summary) -> Iterator[Anomaly]:
+    yield from (_wrong(str(crash)) for crash in summary.crashes)
     for life in summary.lives:
         again = _next_life(summary, life)
         if life.ending.startswith("failed"):

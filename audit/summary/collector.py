@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from audit.reading.crashes import MachineCrash, MachineCrashes
 from audit.reading.files import trail_file
 from audit.reading.problems import Problem
 from audit.reading.records import Event, Took
@@ -164,6 +165,8 @@ class Summary:
     """Cases in which a follower lost entries that it had acknowledged."""
     memberships: tuple[Membership, ...] = ()
     """Successive cluster memberships; empty if the log contains no membership entries."""
+    crashes: tuple[MachineCrash, ...] = ()
+    """The lines of a user's machine at which a request has crashed."""
 
     @property
     def began_at(self) -> float:
@@ -198,6 +201,7 @@ class _Collector:
         self._snapshots: Final = Snapshots()
         self._losses: Final = Losses()
         self._memberships: Final = Memberships()
+        self._crashes: Final = MachineCrashes()
         self._traffic: Final = Traffic(_replicas(trails), trails.network)
         self._by_actor: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
         # In the order of the page, because a message's fate depends on whether its receiver's trail has ended.
@@ -209,6 +213,7 @@ class _Collector:
             self._by_actor[name_of(located)][actor_of(record)] += 1
             if isinstance(record, Event):
                 self._observe(name_of(located), record)
+                self._crashes.observe(located)
             elif isinstance(record, Took):
                 self._requests.take(name_of(located), record)
                 self._snapshots.take(name_of(located), record)
@@ -248,6 +253,7 @@ class _Collector:
             dropped=dict(self._traffic.dropped.most_common()),
             losses=tuple(self._losses.found),
             memberships=tuple(self._memberships.found),
+            crashes=self._crashes.found,
         )
 
     def _life(self, trail: NodeTrail, now_s: float) -> IncarnationSummary:

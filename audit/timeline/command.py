@@ -19,7 +19,7 @@ from audit.reading.network.follower import NetworkFollower
 from audit.reading.network.losses import Losses
 from audit.reading.network.printed import PrintedLine, printing_in_blocks
 from audit.reading.network.trail import network_in
-from audit.reading.records import Event, Located
+from audit.reading.records import Event, Located, Opened
 from audit.reading.selection import add_directory, directory_of, read_and_warn
 from audit.reading.times import Times, times_of, times_of_first
 from audit.reading.trails import Trails
@@ -153,6 +153,8 @@ class _Formatter:
     def __init__(self, painter: Painter, *, json: bool, places: bool) -> None:
         self.is_json: Final = json
         self.losses: Losses | None = None
+        self.has_machine: Final[dict[str, bool]] = {}
+        """By replica, whether it runs a user's machine."""
         self._painter: Final = painter
         self._places: Final = places
 
@@ -160,7 +162,8 @@ class _Formatter:
         """Format a record that was written `at` seconds after the run began."""
         if self.is_json:
             return json_of(located)
-        line = line_of(located, content, at, self._painter, relevant, self._remark(located, content))
+        remark, of_machine = self._remark(located, content), self.has_machine.get(located.record.node, False)
+        line = line_of(located, content, at, self._painter, relevant, remark, of_machine=of_machine)
         return f"{place_of(located)}  {line}" if self._places else line
 
     def _remark(self, located: Located, content: object) -> str:
@@ -215,6 +218,8 @@ class View:
     def _line(self, located: Located, at: float) -> str | None:
         """Format a record, or return None if it is filtered out. A request trace must see filtered records too."""
         record, story = located.record, self.story
+        if isinstance(record, Opened):
+            self._form.has_machine[record.node] = bool(record.machine)
         is_match = self._requested.matches_header(record, at, self._process_of(located))
         if story is None and not is_match:
             return None

@@ -13,7 +13,8 @@ These are the main events, with their fields:
   `peer.restarted` (`peer`, which had entries and now has an empty log).
 - Writes: `write.repeated` (`mid`, `client`, `index`), `mid.reused` (`mid`, `client`), `proposal.outdated` (`term`,
   `after`).
-- Bugs: `command.failed` (`command`, `error`), `node.failed` (`error`, `traceback`).
+- Bugs: `command.failed` (`command`, `error`), `node.failed` (`error`, `traceback`), and for a user's machine
+  `machine.failed` (`request`, `error`, `file`, `line`, `traceback`, and the `index` of the last applied entry).
 - The trail: `trail.failed` (`reason`) if the writer has failed, `trail.shed` (`count` of dropped records),
   `trail.unwritable` (`what`) in place of a delivery or port call that JSON cannot represent.
 - Saving and sending a snapshot: `snapshot.saved` (`last_included`, `changes`, `first`), `snapshot.held_back`
@@ -89,6 +90,7 @@ EVENTS: Final = frozenset(
         "link.up",
         "log.conflicted",
         "log.truncated",
+        "machine.failed",
         "master.named",
         "members.replaced",
         "message.impossible",

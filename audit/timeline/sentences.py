@@ -2,8 +2,10 @@
 
 from collections.abc import Iterator, Mapping
 from enum import IntEnum
+from pathlib import PurePath
 from typing import Final, NamedTuple
 
+from audit.reading.crashes import describe_crash
 from audit.timeline.describe_messages import by_write
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
@@ -58,6 +60,8 @@ class Narration:
             case {"event": "state.restored", "term": int(term)} if term:
                 self.term = term
                 return Sentence(f"started as a follower in term {term}, with the log and the vote from disk")
+            case {"event": "machine.failed", "file": str(file)}:
+                return Sentence(f"went on after {describe_crash({**event, 'file': PurePath(file).name})}")
             case _:
                 return self._vote(event, is_new=is_new) or self._replication(event)
 

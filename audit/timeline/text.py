@@ -63,13 +63,15 @@ def line_of(
     painter: Painter,
     relevant: Relevant = everything,
     remark: str = "",
+    *,
+    of_machine: bool = False,
 ) -> str:
     """Format a record written at `at` seconds on the run's timeline, followed by `remark`.
 
     Text from third-party replicas is escaped, so it cannot break the line or control the terminal.
     """
     record = located.record
-    what, essentials = describe_record(record, content, relevant)
+    what, essentials = describe_record(record, content, relevant, of_machine=of_machine)
     essentials = one_line(f"{essentials}{remark}")
     name = name_of(located)
     shown = f"{one_line(what):<{_WHAT_WIDTH}}"

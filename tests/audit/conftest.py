@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.audit import machine_run
 from tests.audit.noted_run import NotedRun
 from tests.audit.trails import Replica, replicas
 
@@ -10,6 +11,12 @@ from tests.audit.trails import Replica, replicas
 def run(tmp_path_factory: pytest.TempPathFactory) -> NotedRun:
     """Return the shared run, which must not be changed."""
     return NotedRun(tmp_path_factory.mktemp("run"))
+
+
+@pytest.fixture(scope="session")
+def doors(tmp_path_factory: pytest.TempPathFactory) -> machine_run.MachineRun:
+    """Return the shared run of a user's machine, which must not be changed."""
+    return machine_run.record(tmp_path_factory.mktemp("doors"))
 
 
 @pytest.fixture

@@ -53,3 +53,9 @@ def test_store_refuses_to_restore_the_data_of_a_machine(tmp_path, capsys) -> Non
     unpack(ARCHIVE, tmp_path)
     assert main(["restore", "--from", str(tmp_path / "data"), str(tmp_path / "new")]) != 0
     assert "holds the data of a user's state machine" in capsys.readouterr().err
+
+
+def test_crash_in_a_stored_trail_is_named(tmp_path, capsys) -> None:
+    unpack(ARCHIVE.with_name("crash_2_2_0.tar.xz"), tmp_path)
+    assert main(["audit", "summary", str(tmp_path / "run")]) == 1
+    assert "released_doors.py:25: KeyError('Gate'), on 0000" in capsys.readouterr().out

@@ -14,6 +14,7 @@ UNREACHABLE: Final[Mapping[str, str]] = {
     "command.failed": "needs a bug in a command, which would be a finding",
     "datagram.rejected: oversize": "no socket delivers such a large datagram",
     "datagram.unsent": "logged only by real ports, which virtual time replaces",
+    "machine.failed": "needs a bug in a user's machine, which would be a finding",
     "message.impossible: another one leads": _PROTOCOL,
     "message.impossible: it needs version * of the data, and * is known": _PROTOCOL,
     "message.impossible: it replaces what is committed": "needs older copies of disks, whose events are not counted",

@@ -65,7 +65,7 @@ def test_state_makes_each_delivery_once_also_after_a_divergence(run, fault, deli
 
 
 def test_other_code_is_named_even_if_its_output_is_the_same(run, monkeypatch, capsys):
-    monkeypatch.setattr("audit.replaying.caveats.source_digest", lambda: "edited")
+    monkeypatch.setattr("audit.replaying.releases.source_digest", lambda: "edited")
     assert main(["state", str(run.directory), "--node", "0000", "--at", "0000/consensus/5"]) == 0
     assert "recorded by different code" in capsys.readouterr().out
 
