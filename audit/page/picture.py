@@ -174,10 +174,11 @@ def _assemble(
 
 
 def _request_row(tables: _Tables, request: Request, firsts: Mapping[str, str]) -> tuple[int | str, ...]:
-    """Return a client request's row in the diagram data. It ends with its message id and that of the first attempt."""
+    """Return a client request's row in the diagram data. Its two message ids are its own and the first attempt's."""
     names = tables.kinds.number(request.kind), tables.answers.number(request.answer)
     mids = request.MID, firsts.get(request.MID, request.MID)
-    return tables.lanes.number(request.node), request.came, request.answered, *names, request.row, *mids
+    texts = request.asked, request.detail
+    return tables.lanes.number(request.node), request.came, request.answered, *names, request.row, *mids, *texts
 
 
 def _message_row(tables: _Tables, message: Message, why: str) -> tuple[int, ...]:

@@ -6,6 +6,7 @@ from typing import Final, get_args
 
 from audit.decoding.matching import NO_RECORD
 from audit.page.content import Content
+from audit.page.request_texts import outcome_in, request_text
 from audit.reading.records import Event, Located
 from messages.codec import type_of
 from messages.ids import request_id
@@ -30,6 +31,10 @@ class Request:
     answered: int = NO_RECORD
     answer: str = "open"
     row: int = 0
+    asked: str = ""
+    """The request as it is typed in `play`, if that is recorded."""
+    detail: str = ""
+    """The result, or the reason for another outcome."""
 
     @property
     def begun(self) -> int:
@@ -53,6 +58,8 @@ def requests(located: Sequence[Located], contents: Sequence[Content], times_us: 
             elif answer in WRONG:
                 request.answer = answer
     _end_elsewhere(found.values())
+    for request in found.values():
+        _quote(request, located)
     in_order = tuple(sorted(found.values(), key=lambda request: times_us[request.begun]))
     _stack(in_order, times_us)
     return in_order
@@ -64,6 +71,17 @@ def _end_elsewhere(found: Iterable[Request]) -> None:
     for request in found:
         if request.answered == NO_RECORD and (answered := elsewhere.get(request.MID)) is not None:
             request.answered, request.answer = answered.answered, answered.answer
+
+
+def _quote(request: Request, located: Sequence[Located]) -> None:
+    """Add the texts. A machine's refusal or error travels in an `ok`, and takes its place."""
+    if request.came != NO_RECORD:
+        request.asked = request_text(located[request.came].record, request.MID)
+    if request.answered != NO_RECORD and (
+        outcome := outcome_in(located[request.answered].record, request.MID, request.kind)
+    ):
+        request.detail = outcome.detail
+        request.answer = outcome.kind if request.answer == "ok" else request.answer
 
 
 def _arrivals(each: Located, content: Content) -> Iterator[tuple[str, str]]:

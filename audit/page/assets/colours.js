@@ -19,7 +19,7 @@ const EVENT_STYLES = {
   "snapshot.refused": ["square", "rejected"], "write.repeated": ["dot", "redirect"],
   "run.noted": ["triangle", "notable"], "requests.began": ["triangle", "plain"], "process.ended": ["square", "notable"],
 };
-const ERROR_EVENTS = /^(node\.failed|answer\.|datagram\.|message\.impossible|trail\.)/;
+const ERROR_EVENTS = /^(node\.failed|machine\.failed|answer\.|datagram\.|message\.impossible|trail\.)/;
 
 let palette = {};
 
@@ -56,7 +56,8 @@ function roleColour(role) {
 }
 
 function answerColour(answer) {
-  if (answer === "duplicate" || answer === "wrong") return palette.trouble;
+  if (answer === "duplicate" || answer === "wrong" || answer === "error") return palette.trouble;
+  if (answer === "refused") return palette.vote;
   return palette[answer] ?? palette.open;
 }
 

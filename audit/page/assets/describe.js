@@ -68,6 +68,24 @@ function messageLabel({ records, messages }, m, kind) {
   return kind === "append" || kind === "append_accepted" ? `${kind} ${rangeText(records.low[i], records.high[i])}` : kind;
 }
 
+/** Return the outcome of a request that has a reply: its result, or else what became of it. */
+function outcomeText({ answers }, { answer, detail }) {
+  const kind = answers[answer];
+  if (kind === "redirect") return "a redirect";
+  if (kind === "refused" || kind === "error" || kind === "fail") return detail ? `${kind}: ${detail}` : kind;
+  return detail || "ok";
+}
+
+/** Return a request with its outcome, if it has one; empty if the trail does not quote the request. */
+function requestLine(model, request) {
+  return request.asked && request.answered !== NONE ? `${request.asked} → ${outcomeText(model, request)}` : request.asked;
+}
+
+function replySentence(model, request) {
+  const [node, asked] = [model.lanes[request.lane], `\`${request.asked}\``];
+  return model.answers[request.answer] === "refused" ? `${node} refused ${asked}: ${request.detail}` : `${node} answered ${asked} with ${outcomeText(model, request)}`;
+}
+
 /** Return the one-line title of a message, request, band or record. */
 function titleOf(model, thing) {
   const { lanes, kinds, records, messages, requests, bands, roles } = model;
@@ -114,7 +132,8 @@ function factsOf(model, thing) {
     case "request": {
       const { came, answered } = requests[thing.id];
       const span = came !== NONE && answered !== NONE ? `, after ${durationText(records.time[answered] - records.time[came])}` : "";
-      return [came === NONE ? "arrival not recorded" : `arrived ${at(came)}`, answered === NONE ? "not answered" : `answered ${at(answered)}${span}`];
+      const arrival = came === NONE ? "arrival not recorded" : `arrived ${at(came)}`;
+      return [requestLine(model, requests[thing.id]), arrival, answered === NONE ? "not answered" : `answered ${at(answered)}${span}`].filter(Boolean);
     }
     case "band": {
       const { first, last } = bands[thing.id];

@@ -41,7 +41,7 @@ function keyEventsOf(model) {
     const recent = causes.filter(({ time }) => each.time - time < TOGETHER_S);
     const own = recent.filter(({ text, nodes }) => (text.match(/ refused (\S+)/)?.slice(1) ?? nodes).some((node) => each.nodes?.includes(node)));
     causes = recent.filter((cause) => !own.includes(cause));
-    const goesOn = !opens && !own.length && each.nodes && `${each.nodes}` === `${last?.nodes}` && each.time - last.time < AT_ONCE_S;
+    const goesOn = !opens && !own.length && each.sort !== "failure" && each.nodes && `${each.nodes}` === `${last?.nodes}` && each.time - last.time < AT_ONCE_S;
     if (goesOn && `${last.causes}${last.text}`.length < JOINED_LETTERS) Object.assign(last, { id, text: `${last.text}. ${each.text}` });
     else {
       const text = each.sort === "lesson" ? "" : each.text;
@@ -67,8 +67,11 @@ function merged(found, { records }) {
   return events.map((each) => ({ ...each, text: withNodes(each) }));
 }
 
-function sentenceEvents({ captions, lanes, records }) {
-  const sortOf = ({ text, weight }) => (weight === WEIGHT.cause ? "cause" : text.startsWith("became LEADER") ? "leader" : "plain");
+function sentenceEvents({ captions, kinds, lanes, records }) {
+  const sortOf = ({ position, text, weight }) => {
+    if (kinds[records.kind[position]] === "machine.failed") return "failure";
+    return weight === WEIGHT.cause ? "cause" : text.startsWith("became LEADER") ? "leader" : "plain";
+  };
   return [...captions.values()].flat().filter(({ weight }) => weight !== WEIGHT.detail)
     .map((each) => ({ id: each.position, node: lanes[records.lane[each.position]], text: each.text, sort: sortOf(each) }));
 }
@@ -96,21 +99,10 @@ function namedEventAt(model, id) {
 function requestEvents(model) {
   if (model.requests.length > TOLD_REQUESTS_MAX) return [];
   return model.requests.flatMap((request) => {
-    const { asked, result } = requestWords(model, request, cut) ?? {}, node = model.lanes[request.lane];
-    if (!asked) return [];
-    const arrival = { id: request.came, sort: "plain", text: `${node} received \`${asked}\` from a client` };
-    return result === undefined ? [arrival] : [arrival, { id: commitAfter(model, request.answered), sort: "plain", text: `${node} answered \`${asked}\` with ${result}` }];
+    if (!request.asked) return [];
+    const arrival = { id: request.came, sort: "plain", text: `${model.lanes[request.lane]} received \`${request.asked}\` from a client` };
+    return request.answered === NONE ? [arrival] : [arrival, { id: commitAfter(model, request.answered), sort: "plain", text: replySentence(model, request) }];
   });
-}
-
-/** Return a request as a command, and its result if it has a reply; null if it names no key. `shorten` gets each word. */
-function requestWords(model, { came, answered, mid }, shorten) {
-  const { type, key, expected, value } = (came !== NONE && messageIn(recordAt(model, came), mid)) || {};
-  if (typeof key !== "string") return null;
-  const asked = `${type} ${[key, expected === "" ? '""' : expected, value].filter((each) => each !== undefined).map(shorten).join(" ")}`;
-  const reply = answered === NONE ? null : messageIn(recordAt(model, answered), mid);
-  const result = reply?.type === "redirect" ? "a redirect" : reply?.type === "ok" && type === "get" ? `"${shorten(reply.value ?? "")}"` : reply?.result ?? reply?.type;
-  return { asked, result };
 }
 
 /** Return the commit that allowed the reply in record `i`, which a node records only after it has replied; else `i`. */
@@ -119,16 +111,6 @@ function commitAfter({ records, kinds }, i) {
     if (records.lane[at] === records.lane[i] && kinds[records.kind[at]] === "entry.committed") return at;
   }
   return i;
-}
-
-/** Return the message with the ID `mid` in a record, at any depth. */
-function messageIn(value, mid) {
-  if (value === null || typeof value !== "object") return null;
-  return (typeof value.MID === "number" ? `#${value.MID}` : value.MID) === mid ? value : Object.values(value).map((each) => messageIn(each, mid)).find(Boolean) ?? null;
-}
-
-function cut(value) {
-  return shortened(value, NOTE.letters);
 }
 
 function shortened(value, most) {

@@ -3,7 +3,7 @@
 const MARKS_MAX = 2500;
 const NOTE = { letters: 90, rows: [9, 20, 31, 42, 53] };
 const STEPS = [1, 2, 5];
-const STANDS_OUT = new Set(["open", "fail", "duplicate", "wrong"]);
+const STANDS_OUT = new Set(["open", "fail", "duplicate", "wrong", "error"]);
 
 /** Return the grid interval in seconds: the smallest round number that spans at least `pixels`. */
 function gridStep(view, pixels) {
@@ -62,7 +62,7 @@ function drawBand(frame, band, id, x0, x1) {
   pen.fillRect(x0, top + LANE.term, width, 3);
   pen.fillStyle = palette.paper;
   pen.fillRect(x0, top + LANE.band, 1, LANE.bandHeight + 4);
-  writeInside(frame, [`${role.replace("_", "-")} · term ${band.term}`, `term ${band.term}`, String(band.term)], x0, width, top + LANE.band + 12);
+  writeInside(frame, [`${role.replace("_", "-")} · term ${band.term}`, `term ${band.term}`, String(band.term)], x0, width, top + LANE.band + LANE.bandHeight / 2 + 4);
   drawn.bands++;
   targets.boxes.push({ x: x0, y: top + LANE.band, w: width, h: LANE.bandHeight + 4, thing: { type: "band", id } });
 }
@@ -165,7 +165,7 @@ function writeNote(frame, note, x, top) {
   const text = note.length > NOTE.letters ? `${note.slice(0, NOTE.letters - 1)}…` : note;
   const length = pen.measureText(text).width;
   const left = Math.max(Math.min(x + 4, width - length - 4), 0);
-  const row = NOTE.rows.find((y) => drawn.notes.every((each) => each.row !== y || each.right + 12 < left)
+  const row = NOTE.rows.find((y) => y < LANE.events && drawn.notes.every((each) => each.row !== y || each.right + 12 < left)
     && writeLabel(frame, text, left, top + y));
   if (row === undefined) return;
   drawn.notes.push({ text, row, left, right: left + length });

@@ -5,6 +5,7 @@ const WAIT_MS = 250;
 /** Maximum letters of a key or value, and maximum requests, in a line of the results. */
 const FOUND_WORD_MAX = 60;
 const FOUND_REQUESTS_MAX = 3;
+const WRITES = new Set(["put", "cas", "command"]);
 
 /** Return the positions of the records that match `pattern`, in order and each at most once. */
 function recordsWith({ text, offsets }, pattern) {
@@ -65,28 +66,34 @@ function textsWith(app, wanted) {
   return new Map((app.shownTexts ??= shownTexts(app)).filter(([, , text]) => text.includes(part)).reverse());
 }
 
-/** Return the requests and log entries of each record that has any, by its position, as the results show them. */
-function keyedRecords(model) {
-  const keyed = (value) => (value === null || typeof value !== "object" ? [] : typeof value.key === "string" ? [value] : Object.values(value).flatMap(keyed));
-  const shorten = (word) => shortened(word, FOUND_WORD_MAX);
-  const words = new Map(model.requests.map((request) => [request.mid, requestWords(model, request, shorten)]));
-  const describe = ({ type, key, value, MID }) => {
-    const { asked, result } = words.get(typeof MID === "number" ? `#${MID}` : MID) ?? {};
-    if (!asked) return [type, key, value].filter((each) => each != null).map(shorten).join(" ");
-    return result === undefined ? asked : `${asked} → ${result}`;
-  };
-  const item = (each) => {
-    const text = describe(each);
-    return { key: folded(each.key), text, parts: [text, each.key, each.value, each.MID].map((part) => folded(String(part ?? ""))) };
-  };
-  return recordsWith(model, /"key\\*":/g).map((i) => [i, keyed(recordAt(model, i)).map(item)]);
+/** Return a MID as the requests have it. */
+function midText(mid) {
+  return typeof mid === "number" ? `#${mid}` : mid;
 }
 
-/** Return the requests and log entries that contain `wanted`, by their record, and the records of exactly that key. */
-function requestsWith(app, wanted) {
+/** Return the requests, replies and log entries of each record that has any, by its position, as the results show them. */
+function keyedRecords(model) {
+  const isServed = ({ answered, answer }) => answered !== NONE && model.answers[answer] !== "redirect";
+  const servedLast = model.requests.filter(({ asked }) => asked).sort((a, b) => isServed(a) - isServed(b));
+  const lines = new Map(servedLast.map((request) => [request.mid, requestLine(model, request)]));
+  const isItem = ({ key, MID }) => typeof key === "string" || lines.has(midText(MID));
+  const itemsIn = (value) => (value === null || typeof value !== "object" ? [] : isItem(value) ? [value] : Object.values(value).flatMap(itemsIn));
+  const item = ({ type, key, value, MID }) => {
+    const text = lines.get(midText(MID)) ?? [type, key, value].filter((each) => each != null).map((word) => shortened(word, FOUND_WORD_MAX)).join(" ");
+    return { key: folded(String(key ?? "")), mid: midText(MID), text, parts: [text, key, value, MID].map((part) => folded(String(part ?? ""))) };
+  };
+  return recordsWith(model, /"(key|MID)\\*":/g).map((i) => [i, itemsIn(recordAt(model, i)).map(item)]);
+}
+
+/**
+ * Return the requests, replies and log entries that contain `wanted`, or else those of the `attempts`, by their record,
+ * and the records of exactly that key.
+ */
+function requestsWith(app, wanted, attempts) {
   const part = folded(wanted), isExact = ({ key }) => key === part;
+  const matches = ({ mid, parts }) => (attempts.size ? attempts.has(mid) : parts.some((each) => each.includes(part)));
   const found = (app.keyedRecords ??= keyedRecords(app.model))
-    .map(([i, items]) => [i, items.filter(({ parts }) => parts.some((each) => each.includes(part)))])
+    .map(([i, items]) => [i, items.filter(matches)])
     .filter(([, items]) => items.length);
   const shown = (items) => [...new Set([...items.filter(isExact), ...items].map(({ text }) => text))].slice(0, FOUND_REQUESTS_MAX);
   return {
@@ -118,10 +125,10 @@ function recordsOfOperation(model, mid) {
   return [...new Set(attemptsAt(model, mid).flatMap((each) => recordsOfRequest(model, each)))].sort((a, b) => a - b);
 }
 
-/** Return the records of request `mid` and, for a put, those about its log entry. */
+/** Return the records of request `mid` and, for a write, those about its log entry. */
 function recordsOfRequest(model, mid) {
   const named = recordsWith(model, midPattern(mid));
-  const answer = model.requests.find((each) => each.mid === mid && each.answered !== NONE && model.kinds[each.kind] === "put");
+  const answer = model.requests.find((each) => each.mid === mid && each.answered !== NONE && WRITES.has(model.kinds[each.kind]));
   const index = named.map((i) => isAnswered(model, i) && answer ? model.records.high[i] : 0).find((each) => each > 0);
   if (!index) return named;
   const all = new Set([...named, ...recordsAbout(model, index).filter((i) => i >= named[0])]);
@@ -157,12 +164,12 @@ function foundOf(app, what, typed) {
   const { model } = app;
   const wanted = what === "mid" ? midOf(model, typed) : typed;
   const texts = what === "text" ? textsWith(app, wanted) : new Map();
-  const { described, ofKey } = ["text", "mid"].includes(what) ? requestsWith(app, wanted) : { described: new Map() };
+  const attempts = new Set(what === "mid" ? attemptsAt(model, wanted) : []);
+  const { described, ofKey } = ["text", "mid"].includes(what) ? requestsWith(app, wanted, attempts) : { described: new Map() };
   const first = what === "text" ? ofKey : [];
   const records = new Set([...first, ...searched(model, what, wanted, [...texts.keys(), ...described.keys()])]), list = [...records];
   const { send, receive } = model.messages;
   const messages = [...send.keys()].filter((m) => records.has(send[m] === NONE ? receive[m] : send[m]));
-  const attempts = new Set(what === "mid" ? attemptsAt(model, wanted) : []);
   const isOne = (each) => (what === "mid" ? attempts.has(each.mid) : records.has(each.came) || records.has(each.answered));
   const requests = [...model.requests.keys()].filter((r) => isOne(model.requests[r]));
   return {

@@ -107,12 +107,21 @@ function fitCaption(app) {
 function captionOf(model, thing) {
   const sentences = thing.type === "record" ? model.captions.get(thing.id) : null;
   if (sentences) return `${model.lanes[model.records.lane[thing.id]]} ${sentences.map(({ text }) => text).join(", ")}`;
+  const answered = thing.type === "record" ? requestAnsweredIn(model, thing.id) : null;
+  if (answered) return replySentence(model, answered);
   const changes = thing.type === "record" && model.records.form[thing.id] === FORM.took ? model.logs.filter(({ position }) => position === thing.id) : [];
   if (changes.length) return `${model.lanes[model.records.lane[thing.id]]}: ${changes.map(changeText).join(", ")}`;
   if (thing.type !== "record" || model.records.form[thing.id] !== FORM.event) return titleOf(model, thing);
   const { record, at, clock, node, level, actor, event, text, ...fields } = recordAt(model, thing.id);
   const details = Object.entries(fields).filter(([, value]) => value !== null && typeof value !== "object");
   return text ?? `${node}: ${event}  ${details.map(([name, value]) => `${name} ${value}`).join(", ")}`;
+}
+
+/** Return the quoted request to which record `i` is the reply, or the event of that reply. */
+function requestAnsweredIn(model, i) {
+  const mid = isAnswered(model, i) ? midText(recordAt(model, i).mid) : null;
+  const isIt = (each) => each.answered === i || (each.answered !== NONE && each.mid === mid && each.lane === model.records.lane[i]);
+  return model.requests.find((each) => each.asked && isIt(each));
 }
 
 function changeText({ first, last, term }) {

@@ -2,7 +2,10 @@
 
 const NAMES_WIDTH = 132;
 const AXIS_HEIGHT = 26;
-const LANE = { least: 68, most: 150, requests: 5, band: 22, bandHeight: 16, term: 39, commits: 50, events: 61, rows: 70, row: 24 };
+const ROOMY_LANE = { least: 68, requests: 5, band: 22, bandHeight: 16, term: 39, commits: 50, events: 61, rows: 70 };
+const COMPACT_LANE = { least: 50, requests: 1, band: 15, bandHeight: 14, term: 30, commits: 37, events: 44, rows: 52 };
+/** The heights and offsets within a lane. They are compact if the lanes would not fit otherwise. */
+const LANE = { most: 150, row: 24, ...ROOMY_LANE };
 const SPAN_LEAST_S = 20e-6;
 
 /** Create the view state for `model`: time range, vertical scroll offset and expanded lanes. */
@@ -72,6 +75,7 @@ function revealLane(view, lane) {
 /** Lay out the lanes to fill the height, within limits. An expanded lane gets an extra row for each actor. */
 function arrange(view, actorsOf) {
   const { lanes } = view.model;
+  Object.assign(LANE, view.height - AXIS_HEIGHT < lanes.length * ROOMY_LANE.least ? COMPACT_LANE : ROOMY_LANE);
   const extra = lanes.map((_, lane) => (view.open.has(lane) ? actorsOf(lane).length * LANE.row + 14 : 0));
   const room = view.height - AXIS_HEIGHT - extra.reduce((sum, each) => sum + each, 0);
   const height = Math.min(Math.max(Math.floor(room / Math.max(lanes.length, 1)), LANE.least), LANE.most);
