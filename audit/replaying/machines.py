@@ -40,6 +40,8 @@ def machine_in(opened: Opened) -> ReplayedMachine | None:
     name, _, digest = opened.machine.partition("@")
     if (machine := machine_from(os.environ)) is None:
         raise MachineError(f"it ran a user's machine; to import that, set {VARIABLE}={name!r}")
+    if machine.cls.__qualname__ != name.partition(":")[2]:  # no edit, but another machine
+        raise MachineError(f"it ran {opened.machine!r}, but {VARIABLE} has other code, {machine.label!r}")
     return ReplayedMachine(machine.cls, digest)
 
 

@@ -53,6 +53,7 @@ SCRIPT = (
     "send Acquire door=Tür owner=Bob",
     "wait",
     "kill leader",
+    "timeout 3 &",  # so that the query is redirected
     "send Holder door=Tür",
     "send Release door=Gate",
 )

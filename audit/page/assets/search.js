@@ -5,6 +5,7 @@ const WAIT_MS = 250;
 /** Maximum letters of a key or value, and maximum requests, in a line of the results. */
 const FOUND_WORD_MAX = 60;
 const FOUND_REQUESTS_MAX = 3;
+const MACHINE_KINDS = new Set(["command", "query"]);
 const WRITES = new Set(["put", "cas", "command"]);
 
 /** Return the positions of the records that match `pattern`, in order and each at most once. */
@@ -71,12 +72,13 @@ function midText(mid) {
   return typeof mid === "number" ? `#${mid}` : mid;
 }
 
-/** Return the requests, replies and log entries of each record that has any, by its position, as the results show them. */
+/** Return the requests, log entries and machine's replies of each record, by its position, as the results show them. */
 function keyedRecords(model) {
   const isServed = ({ answered, answer }) => answered !== NONE && model.answers[answer] !== "redirect";
   const servedLast = model.requests.filter(({ asked }) => asked).sort((a, b) => isServed(a) - isServed(b));
   const lines = new Map(servedLast.map((request) => [request.mid, requestLine(model, request)]));
-  const isItem = ({ key, MID }) => typeof key === "string" || lines.has(midText(MID));
+  const ofMachine = new Set(servedLast.filter(({ kind }) => MACHINE_KINDS.has(model.kinds[kind])).map(({ mid }) => mid));
+  const isItem = ({ key, MID }) => typeof key === "string" || ofMachine.has(midText(MID));
   const itemsIn = (value) => (value === null || typeof value !== "object" ? [] : isItem(value) ? [value] : Object.values(value).flatMap(itemsIn));
   const item = ({ type, key, value, MID }) => {
     const text = lines.get(midText(MID)) ?? [type, key, value].filter((each) => each != null).map((word) => shortened(word, FOUND_WORD_MAX)).join(" ");

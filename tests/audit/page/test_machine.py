@@ -30,6 +30,10 @@ def texts(shown, selector):
     return shown.browser.evaluate(f"[...document.querySelectorAll({selector!r})].map((each) => each.textContent)")
 
 
+def found_place(shown, condition):
+    return shown.browser.evaluate(f"viewer.describe().found.list.map(viewer.record).findIndex((each) => {condition})")
+
+
 def test_events_list_each_request_with_its_outcome_and_open_at_the_crash(shown):
     events = [each.split(maxsplit=1)[1] for each in texts(shown, "#panel-events li span")]
     assert {
@@ -44,19 +48,15 @@ def test_events_list_each_request_with_its_outcome_and_open_at_the_crash(shown):
 def test_search_lists_the_request_and_the_reply_of_a_machine(shown):
     shown.search("text", "owner=bob")
     assert set(texts(shown, "#panel-found b")) == {"Acquire door=Tür owner=Bob → refused: Zoë has it"}
-    labelled = "\n".join(texts(shown, "#panel-found li:has(b)"))
-    assert "took Datagrams" in labelled
-    assert "did ok" in labelled
+    for record in "each.type === 'Datagrams'", "each.value?.type === 'ok'":
+        assert texts(shown, f"#found-{found_place(shown, record)} b")
 
 
 def test_refusal_is_captioned_as_one_on_its_bar_its_reply_and_its_event(shown):
     shown.search("text", "Zoë has it")
-    for kind in "did ok", "request.answered":
-        place = next(at for at, each in enumerate(texts(shown, "#panel-found li")) if kind in each)
-        shown.press_button(f"#found-{place}")
+    for record in "each.value?.type === 'ok'", "each.event === 'request.answered'":
+        shown.press_button(f"#found-{found_place(shown, record)}")
         assert REFUSAL in shown.text("#step-caption")
-    at = shown.describe("view")
-    shown.show(at[0] - 1, at[1] + 1)
     shown.search("mid", shown.browser.evaluate("viewer.record(viewer.describe().pinned.id).mid"))
     shown.browser.click(*shown.place("request", 1))
     assert shown.text("#step-caption").endswith(": refused")

@@ -210,7 +210,8 @@ def test_html_report_draws_a_request_from_its_arrival_to_its_reply(recorder: Rec
     recorder.did(
         "0001", "state_machine", 1, "datagrams", "send", {"type": "ok", "src": "0001", "dst": CLIENT, "MID": "m"}
     )
-    assert asked(recorder.records) == (Request(node="0001", MID="m", kind="get", came=3, answered=4, answer="ok"),)
+    request = Request(node="0001", MID="m", kind="get", came=3, answered=4, answer="ok", asked="get k")
+    assert asked(recorder.records) == (request,)
 
 
 def test_html_report_draws_request_without_a_reply_as_open(recorder: Recorder) -> None:

@@ -133,7 +133,7 @@ def test_search_tells_long_values_apart_that_differ_only_at_the_end(chrome, tmp_
 def test_matches_of_a_key_show_its_put_and_its_get_with_the_value(shown):
     type_and_enter(shown, "café")
     requests = shown.browser.evaluate("[...document.querySelectorAll('#panel-found b')].map((each) => each.innerText)")
-    assert set(requests) == {"put Café dark\\blue → ok", 'get Café → "dark\\blue"'}
+    assert set(requests) == {r"put Café 'dark\blue' → ok", r'get Café → "dark\\blue"'}
 
 
 def test_records_of_a_key_come_before_the_other_records_that_contain_its_name(shown):
