@@ -43,7 +43,7 @@ def _message_in(record: Record, mid: str) -> Mapping[str, object] | None:
 def _messages(value: object) -> Iterator[Mapping[str, object]]:
     """Yield the clients' messages in a batch of datagrams, in a message that the simulator saw, or `value` itself."""
     match value:
-        case {"MID": str() | int()}:
+        case dict() if isinstance(value.get("MID"), str | int):
             yield value
         case {"message": inner}:
             yield from _messages(inner)
