@@ -10,6 +10,7 @@ import pytest
 
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
+from messages.snapshot import LONG_NAME
 from server.backup import new_history
 from server.backup.image import open_image
 from server.peers.identity_file import IdentityFile
@@ -80,3 +81,26 @@ def test_recovery_holds_only_a_part_of_the_data_in_memory(tmp_path, place) -> No
         tracemalloc.stop()
     assert peak < 15_000_000, "the values have 20 MB"
     assert {(name.encode(), content.encode("latin-1")) for name, content in records} <= records_in(directory).items()
+
+
+@pytest.mark.parametrize("entries_max", [1, 2, 1000])
+def test_entry_that_builds_on_earlier_records_is_applied_in_any_transaction(tmp_path, monkeypatch, entries_max) -> None:
+    members, text, small = "m/9.0/z5.0/", "k/9.0/clé", "k/9.0/hash"
+    long = members + "é" * LONG_NAME
+    snapshot = ((members + "b", "1"), (long, "2"), (text, "s5::\xffbc"), (small, 'h5::5.1{"a":"1","b":"2"}'))
+    batches = [
+        ((members + "a", "3"), (members + "ü", "4"), (text, "e6::5:3+1:d"), (small, 'h6::5.1{"a":null,"c":"é"}')),
+        ((f"d/{members}", "05"), (text, "e7::6:1+1:ü")),  # the bitmap deletes a and the long name
+        ((f"d/{members}", "01"), (small, None), (small + "2", "h8::5.1")),  # deletes b; renames and converts the hash
+    ]
+    directory = node_with(tmp_path, batches, snapshot=snapshot)
+    monkeypatch.setattr(new_history, "_ENTRIES_MAX", entries_max)
+    assert recover.main([str(directory), "--yes"]) == 0
+    found = {name.decode("latin-1"): each.decode("latin-1") for name, each in records_in(directory).items()}
+    assert {name: content for name, content in found.items() if name[1:6] == "/9.0/"} == {
+        members + "ü": "4",
+        text: "s7::\xffücd",
+        small + "2": "h8::5.1",
+        "m/9.0/5.1/b": "2",
+        "m/9.0/5.1/c": "é",
+    }

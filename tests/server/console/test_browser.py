@@ -94,6 +94,7 @@ def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page
     leader.kill()
     try:
         assert page.shows("Unreachable", row) <= POLLS_MAX
+        assert "unknown" in page.text(row), "its lag"
         page.shows(f"Cause: the connections from leader {name} closed", "#events")
         assert page.evaluate("document.querySelectorAll('#plots .marker').length") > 0
     finally:
