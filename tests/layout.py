@@ -30,6 +30,7 @@ PORTS: Mapping[str, frozenset[str]] = {
 """The modules that do I/O for the actors, and the impure modules that each may use."""
 
 IMPURE_HELPERS: Mapping[str, frozenset[str]] = {
+    "actors/machines/shapes.py": frozenset({"datetime", "uuid"}),  # only as the types of values
     "kvstore/connections/diagnostics/commands.py": frozenset({"secrets"}),  # ACL GENPASS
     "kvstore/lua/engine.py": frozenset({"threading"}),  # an interpreter for each thread
     "kvstore/lua/isolated.py": frozenset({"socket", "subprocess", "time"}),  # the process for retried scripts

@@ -50,21 +50,50 @@ class Code:
         self.decimal_context: Final = getcontext().copy()
         """As the modules have left it. Each thread has a context of its own, so an actor's would be the default."""
         self._modules: Final = {cls.__module__, *(each.module for each in trees)}
+        self._bases: Final = {each.module: _bases(tree) for each, tree in list(trees.items())[1:]}
 
     def find(self, module: str, qualname: str) -> object:
-        """Return what a module has under a dotted name, or None. Only a module of this code is imported for that."""
-        found: object = sys.modules.get(module) or (import_module(module) if module in self._modules else None)
-        for name in qualname.split("."):
-            found = getattr(found, name, None)
-        return found
+        """Return what a module of this code has under a dotted name, or None."""
+        return _attribute(_loaded(module), qualname) if module in self._modules else None
 
     def subclasses(self, cls: type) -> list[type]:
         """Return the subclasses that every replica has, so not those of a test."""
+        for module, bases in self._bases.items():
+            if cls.__name__ in bases:  # a lazy import may not have run in this process
+                _loaded(module)
         below: list[type] = cls.__subclasses__()
         own = (each for each in below if each.__module__ in {cls.__module__, *self._modules})
         # With `slots=True`, the class that the decorator has replaced is a subclass too.
-        named = [each for each in own if self.find(each.__module__, each.__qualname__) is each]
+        named = [each for each in own if _attribute(sys.modules.get(each.__module__), each.__qualname__) is each]
         return named + [each for subclass in below for each in self.subclasses(subclass)]
+
+
+def _loaded(module: str) -> object:
+    try:
+        return sys.modules.get(module) or import_module(module)
+    except Exception as error:
+        raise MachineError(f"the machine's module {module} cannot be imported: {error!r}") from error
+
+
+def _attribute(found: object, qualname: str) -> object:
+    for name in qualname.split("."):
+        found = getattr(found, name, None)
+    return found
+
+
+def _bases(tree: ast.Module) -> set[str]:
+    return {last_name(each) for node in ast.walk(tree) if isinstance(node, ast.ClassDef) for each in node.bases}
+
+
+def last_name(node: ast.expr | None) -> str:
+    """Return `Book` for `Book`, `book.Book` and `"Book"`."""
+    match node:
+        case ast.Name(id=name) | ast.Attribute(attr=name) | ast.Constant(value=str(name)):
+            return name.rpartition(".")[2]
+        case ast.Subscript(value=value):
+            return last_name(value)
+        case _:
+            return ""
 
 
 def parsed(path: Path) -> ast.Module:

@@ -8,7 +8,7 @@ from itertools import chain
 from operator import attrgetter
 from typing import Any, Final
 
-from actors.machines.shapes import SCALARS
+from actors.machines.shapes import AS_TEXT, SCALARS
 
 INT_BITS_MAX: Final = 10_000
 
@@ -54,6 +54,8 @@ def _only(kind: type, parts: list[Any]) -> list[Any]:
 
 
 def _have_one_outline(kind: type, parts: list[Any], backs: list[Any]) -> bool:
+    if kind in AS_TEXT:  # equal times may be in different zones
+        return list(map(repr, parts)) == list(map(repr, backs))
     if kind in SCALARS or issubclass(kind, Enum):
         return parts == backs and (kind is not int or max(map(int.bit_length, parts)) <= INT_BITS_MAX)
     if kind in {list, tuple, dict}:

@@ -14,7 +14,7 @@ from dataclasses import is_dataclass
 from decimal import localcontext
 from functools import cache
 from importlib import import_module
-from inspect import unwrap
+from inspect import isabstract, unwrap
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Final, Literal, NamedTuple, TypeAlias, get_type_hints
@@ -208,19 +208,22 @@ def _outcome(kind: str, text: str) -> str:
 
 
 def _requests_of(state: type) -> dict[str, tuple[str, type, Kind, object]]:
-    """Return, by name, the module that has each request, its class, its kind and the type of its result."""
+    """Return, by name, the module that has each request, its class, its kind and the type of its result.
+
+    A request in the state's module hides any other of its name.
+    """
     found: dict[str, tuple[str, type, Kind, object]] = {}
     try:
         others = [import_module(each) for each in modules_with_requests(state, _METHODS.values())]
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         raise MachineError(f"a module with requests of {state.__name__} cannot be imported: {error!r}") from error
     own = sys.modules[state.__module__]
     for module in own, *(each for each in others if each is not own):
         for cls in [each for each in vars(module).values() if isinstance(each, type) and is_dataclass(each)]:
-            for kind, result in _methods_of(cls, state):
+            for kind, result in () if isabstract(cls) else _methods_of(cls, state):
                 if module is own or cls.__name__ not in found:
                     found[cls.__name__] = module.__name__, cls, kind, result
-                elif (first := found[cls.__name__][1]) is not cls:
+                elif (first := found[cls.__name__][1]) is not cls and found[cls.__name__][0] != own.__name__:
                     places = f"{first.__module__} and {cls.__module__}"
                     raise MachineError(f"{places} both have a request named {cls.__name__}: rename one")
     return found

@@ -13,16 +13,16 @@ from pathlib import Path
 from stat import S_ISDIR
 from typing import Final
 
-from actors.machines.code import imports, parsed
+from actors.machines.code import imports, last_name, parsed
 
 _NEVER: Final = re.compile(r"__main__|__pycache__|conftest|tests?|test_.*|.*_tests?")
 
 
 def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
-    """Return the modules with a class that has or inherits one of `methods`, annotated with the class `state`."""
+    """Return the modules with a dataclass that has or inherits one of `methods`, annotated with the class `state`."""
     modules, tree_of = dict(_modules_beside(state.__module__)), cache(_tree)
     states, requests, found, known = {state.__name__}, set[str](), set[str](), 0
-    texts = {name: path.read_bytes() for name, path in modules.items()}
+    texts = {name: _text(path) for name, path in modules.items()}
     while known < (known := len(states) + len(requests)):
         for name, path in modules.items():
             if not any(each.encode() in texts[name] for each in states | requests):
@@ -31,10 +31,11 @@ def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
             for names in states, requests:
                 names.update([alias for node in nodes for alias, of in _aliases(node) if of in names])
             classes = [node for node in nodes if isinstance(node, ast.ClassDef)]
-            defined = {each.name for each in classes if _is_request(each, methods, states, requests)}
+            defined = [each for each in classes if _is_request(each, methods, states, requests)]
             if defined and (name in found or imports(name, path, state.__module__)):
-                requests |= defined
-                found.add(name)
+                requests.update(each.name for each in defined)
+                if any(each.decorator_list or each.bases for each in defined):  # or else none is a dataclass
+                    found.add(name)
     return sorted(found)
 
 
@@ -50,7 +51,14 @@ def _modules_in(package: str, folder: Path) -> Iterator[tuple[str, Path]]:
             if path.suffix == ".py":
                 yield f"{package}.{path.stem}".removesuffix(".__init__"), path
             elif not path.suffix and S_ISDIR(path.lstat().st_mode):
-                yield from _modules_in(f"{package}.{path.name}", path)
+                with suppress(PermissionError):  # nothing can import from it
+                    yield from _modules_in(f"{package}.{path.name}", path)
+
+
+def _text(path: Path) -> bytes:
+    with suppress(PermissionError, FileNotFoundError):  # nothing can import it
+        return path.read_bytes()
+    return b""
 
 
 def _tree(path: Path) -> ast.Module:
@@ -64,7 +72,7 @@ def _aliases(node: ast.AST) -> Iterator[tuple[str, str]]:
         case ast.alias(name=name, asname=str(alias)):
             yield alias, name
         case ast.Assign(targets=[ast.Name(id=alias)], value=value):
-            yield alias, _last_name(value)
+            yield alias, last_name(value)
         case _:
             pass
 
@@ -72,15 +80,4 @@ def _aliases(node: ast.AST) -> Iterator[tuple[str, str]]:
 def _is_request(cls: ast.ClassDef, methods: Collection[str], states: set[str], requests: set[str]) -> bool:
     own = (each.args for each in cls.body if isinstance(each, ast.FunctionDef) and each.name in methods)
     annotations = (parameter.annotation for each in own for parameter in (*each.posonlyargs, *each.args))
-    return not (states.isdisjoint(map(_last_name, annotations)) and requests.isdisjoint(map(_last_name, cls.bases)))
-
-
-def _last_name(node: ast.expr | None) -> str:
-    """Return `Book` for `Book`, `book.Book` and `"Book"`."""
-    match node:
-        case ast.Name(id=name) | ast.Attribute(attr=name) | ast.Constant(value=str(name)):
-            return name.rpartition(".")[2]
-        case ast.Subscript(value=value):
-            return _last_name(value)
-        case _:
-            return ""
+    return not (states.isdisjoint(map(last_name, annotations)) and requests.isdisjoint(map(last_name, cls.bases)))

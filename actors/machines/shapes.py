@@ -3,6 +3,7 @@
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import InitVar, fields, is_dataclass
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import cache
@@ -20,16 +21,19 @@ from typing import (
     get_origin,
     get_type_hints,
 )
+from uuid import UUID
 
 from msgspec import Meta, Struct, json
 
 from actors.machines.errors import MachineError
 
-SCALARS: Final = frozenset({NoneType, bool, int, float, str, bytes, Decimal})
+AS_TEXT: Final = (date, datetime, time, timedelta, UUID)
+"""JSON holds these as text, in their standard formats."""
+SCALARS: Final = frozenset({NoneType, bool, int, float, str, bytes, Decimal, *AS_TEXT})
 
 _ALLOWED: Final = (
-    "None, bool, int, float, Decimal, str, bytes, Enum, Literal, list[T], tuple[...], deque[T], dict[K, V], Counter[K] "
-    "or a dataclass"
+    "None, bool, int, float, Decimal, str, bytes, date, datetime, time, timedelta, UUID, Enum, Literal, list[T], "
+    "tuple[...], deque[T], dict[K, V], Counter[K] or a dataclass"
 )
 
 
@@ -105,8 +109,8 @@ class Shape:
 
     def _key(self, hint: object) -> object:
         (key, limits), *others = union_members(hint, ())
-        if others or not (key in (str, int, Decimal) or self._is_enum(key)):
-            rule = "the keys of a dict must be str, int, Decimal or an Enum"
+        if others or not (key in (str, int, Decimal, *AS_TEXT) or self._is_enum(key)):
+            rule = "the keys of a dict must be str, int, Decimal, UUID, a date, a time or an Enum"
             raise MachineError(f"{self._where} has keys of the type {getattr(hint, '__name__', hint)}, but {rule}")
         return Annotated[key, *limits] if limits else key
 

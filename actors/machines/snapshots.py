@@ -14,15 +14,16 @@ from contextlib import suppress
 from dataclasses import is_dataclass
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from typing import Any, Final
 
-from msgspec import json
+from msgspec import convert, json
 
 from actors.machines.code import Code
 from actors.machines.columns import INT_BITS_MAX, field_names, is_frozen
 from actors.machines.errors import MachineError
-from actors.machines.shapes import require_equality
-from actors.machines.values import Codec, described, has_json, require_fields
+from actors.machines.shapes import AS_TEXT, require_equality, shapes_of
+from actors.machines.values import Codec, described, has_json, require_fields, without_json
 
 type _Path = tuple[_Path | None, str, object]
 """The path of the parent, and the format and the argument of the last step. It is formatted only for an error."""
@@ -35,6 +36,7 @@ _MAKERS: Final[dict[str, Callable[[Any], object]]] = {
     "bytes": b64decode,
     "dict": dict,
     "Counter": lambda pairs: Counter(dict(pairs)),
+    **{each.__name__: partial(convert, type=each) for each in AS_TEXT},
 }
 
 
@@ -46,7 +48,7 @@ class Snapshots:
         self._module: Final = cls.__module__
         self._root: Final[_Path] = (None, "{}", cls.__name__)
         self._plain: Final = Codec(cls, cls.__name__, code)
-        self._classes: Final = {self._name(each): each for each in self._plain.classes}
+        self._classes: Final = {self._name(each): each for each in _declared(self._plain.classes, code)}
         has_union = any(len(each.classes) > 1 for each in self._plain.shape.reached())
         self._json_tells_classes: Final = not (has_union or any(map(code.subclasses, self._plain.classes)))
 
@@ -87,10 +89,10 @@ class Snapshots:
         kind = type(value)
         if value is None or kind is bool or (kind is int and value.bit_length() <= INT_BITS_MAX):
             return value
-        if kind is str or kind is int:
+        if kind is str or kind is int or kind in AS_TEXT:
             if not has_json(value):
-                raise MachineError(f"{_text(path)} is {described(value)}, which JSON cannot hold")
-            return value
+                raise without_json(value, _text(path))
+            return {kind.__name__: value} if kind in AS_TEXT else value
         if kind is float:
             return value if math.isfinite(value) else {"float": repr(value)}
         if kind is Decimal or kind is bytes:
@@ -121,7 +123,7 @@ class Snapshots:
             tag: {name: self._written(getattr(value, name, ...), (path, ".{}", name), places, depth) for name in names}
         }
 
-    def _read(self, given: Any) -> object:  # noqa: ANN401, PLR0911
+    def _read(self, given: Any) -> object:  # noqa: ANN401, C901, PLR0911
         if type(given) is list:
             return [self._read(each) for each in given]
         if type(given) is not dict:
@@ -141,6 +143,8 @@ class Snapshots:
             return cls(self._read(content))
         value: object = object.__new__(cls)  # `__post_init__` has had its effect
         for name, each in content.items():
+            if name not in field_names(cls):
+                raise LookupError(name)
             object.__setattr__(value, name, self._read(each))
         return value
 
@@ -150,7 +154,7 @@ class Snapshots:
     def _tag(self, cls: type, path: _Path) -> str:
         if self._class(name := self._name(cls)) is not cls:
             is_known = is_dataclass(cls) or issubclass(cls, Enum)
-            reason = "its module does not have under that name" if is_known else "a machine cannot store"
+            reason = "no module of the machine defines under that name" if is_known else "a machine cannot store"
             raise MachineError(f"{_text(path)} is of the type {cls.__name__}, which {reason}")
         return name
 
@@ -160,10 +164,24 @@ class Snapshots:
             cls = self._code.find(module or self._module, qualname)
             if not isinstance(cls, type) or not (is_dataclass(cls) or issubclass(cls, Enum)):
                 return None
+            if self._name(cls) != name:  # the module has only imported it
+                return None
             if not issubclass(cls, Enum):
                 require_equality(cls)
             self._classes[name] = cls
         return self._classes[name]
+
+
+def _declared(annotated: list[type], code: Code) -> list[type]:
+    """Return the `annotated` classes, their subclasses, and the classes in the annotations of those."""
+    found = list(dict.fromkeys(annotated))
+    for cls in found:  # the list grows
+        more = code.subclasses(cls)
+        with suppress(MachineError):  # a subclass that is never stored may have any field
+            for field in shapes_of(cls).values() if is_dataclass(cls) else ():
+                more += [each for shape in field.reached() for each in (*shape.classes, *shape.enums)]
+        found.extend(each for each in dict.fromkeys(more) if each not in found)
+    return found
 
 
 def _as_list(value: object) -> list[object]:

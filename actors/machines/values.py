@@ -10,13 +10,13 @@ from decimal import Decimal, localcontext
 from enum import Enum
 from typing import Any, Final
 
-from msgspec import json
+from msgspec import ValidationError, json
 
 from actors.machines import tagged
 from actors.machines.code import Code
 from actors.machines.columns import INT_BITS_MAX, field_names, is_copy
 from actors.machines.errors import MachineError
-from actors.machines.shapes import SCALARS, Shape
+from actors.machines.shapes import AS_TEXT, SCALARS, Shape
 
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _STAND_INS: Final = frozenset({(int, float), (int, Decimal), (Counter, dict)})
@@ -116,7 +116,7 @@ def _parts(value: object, path: str) -> Iterator[tuple[str, object]]:
     yield path, value
     if type(value) in SCALARS or isinstance(value, Enum):
         if not has_json(value):
-            raise MachineError(f"{path} is {described(value)}, which JSON cannot hold")
+            raise without_json(value, path)
         return
     for where, each in _contents(value, path):
         yield from _parts(each, where)
@@ -142,7 +142,17 @@ def has_json(scalar: object) -> bool:
         return scalar.isascii() or not _SURROGATE.search(scalar)
     if type(scalar) is int:
         return scalar.bit_length() <= INT_BITS_MAX
+    if type(scalar) in AS_TEXT:
+        with suppress(ValidationError):
+            return repr(json.decode(json.encode(scalar), type=type(scalar))) == repr(scalar)
+        return False
     return type(scalar) is not float or math.isfinite(scalar)
+
+
+def without_json(scalar: object, path: str) -> MachineError:
+    """Return the error for a scalar that JSON cannot hold."""
+    advice = ": convert it to UTC" if getattr(scalar, "tzinfo", None) else ""
+    return MachineError(f"{path} is {described(scalar)}, which JSON cannot hold{advice}")
 
 
 def _outline(part: object) -> object:

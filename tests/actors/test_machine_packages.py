@@ -5,6 +5,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from decimal import localcontext
 from importlib import invalidate_caches
+from pathlib import Path
 
 import pytest
 
@@ -106,3 +107,36 @@ def test_error_names_the_file_that_was_loaded_in_place_of_the_users(name, tmp_pa
     with pytest.raises(MachineError) as error:
         machine_from({"RAFT_MACHINE": name})
     assert f"is {sys.modules[module].__file__}, not your {module}.py: rename yours" in str(error.value)
+
+
+def test_abstract_base_is_no_request(load) -> None:
+    base = "import abc\n@dataclass\nclass Base[R](abc.ABC):\n    @abc.abstractmethod\n"
+    base += "    def apply(self, book: Book) -> R: ...\n"
+    assert list(load(commands=HEAD + IMPORT + base + PLACE.replace("Place", "Place(Base[int])")).requests) == ["Place"]
+
+
+def test_machine_in_one_module_keeps_its_digest_among_unrelated_files(load, tmp_path, monkeypatch) -> None:
+    first = load(book=BOOK + PLACE).digest
+    (tmp_path / "börse" / "settings.py").symlink_to("missing")
+
+    def listed(folder, iterdir=Path.iterdir):  # root can read every folder
+        if folder.name == "private":
+            raise PermissionError(folder)
+        return iterdir(folder)
+
+    monkeypatch.setattr(Path, "iterdir", listed)
+    report = IMPORT + "class Report:\n    def query(self, book: Book): ...\n" + TRAP
+    others = {"report": report, "draft": IMPORT + PLACE, "private/commands": IMPORT + PLACE + TRAP}
+    assert load(book=BOOK + PLACE, **others).digest == first
+
+
+def test_module_with_requests_that_exits_is_refused(load) -> None:
+    with pytest.raises(MachineError, match="cannot be imported: SystemExit"):
+        load(commands=IMPORT + PLACE + TRAP)
+
+
+def test_subclass_is_known_before_its_lazy_import_has_run(load) -> None:
+    order = "@dataclass\nclass Order: ...\ndef later():\n    from . import limit\n"
+    limit = HEAD + "from .book import Order\n@dataclass\nclass Limit(Order): ...\n"
+    machine = load(book=BOOK + order + PLACE + "    order: Order\n", limit=limit)
+    assert repr(machine.decode("command", "Place", '{"order":{"$type":"Limit"}}')) == "Place(order=Limit())"

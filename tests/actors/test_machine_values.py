@@ -125,3 +125,45 @@ def test_deep_state_comes_back_or_is_refused_by_name(load, leaf) -> None:
     state.größe.to = state.größe
     with pytest.raises(MachineError, match="are one object"):
         machine.snapshot(state)
+
+
+@pytest.mark.parametrize(
+    "stored",
+    ['{"signal:Signals":2}', '{":signal.Signals":2}', '{":Signals":2}', '{":Accepted":{"__dict__":{"dict":[]}}}'],
+)
+def test_snapshot_can_name_only_the_classes_and_fields_of_the_machine(load, stored) -> None:
+    machine, _ = load(program("int", "0", EVENTS + "import signal\nfrom signal import Signals\n"))
+    with pytest.raises(MachineError, match="does not fit State"):
+        machine.load(f'{{":State":{{"größe":{stored}}}}}')
+
+
+def test_subclass_may_declare_the_enum_of_a_library(load) -> None:
+    killed = "import signal\n@dataclass\nclass Killed(Accepted):\n    by: signal.Signals\n"
+    machine, module = load(program("Accepted", "Killed(1, signal.SIGINT)", EVENTS + killed))
+    assert repr(machine.load(machine.snapshot(module.State()))) == repr(module.State())
+
+
+@pytest.mark.parametrize(
+    ("hint", "value", "stored"),
+    [
+        ("dt.date", "dt.date(2027, 1, 31)", '{"date":"2027-01-31"}'),
+        ("dt.time", "dt.time(1, 2)", '{"time":"01:02:00"}'),
+        ("dt.datetime", "dt.datetime(2027, 1, 31, tzinfo=dt.UTC)", '{"datetime":"2027-01-31T00:00:00Z"}'),
+        ("dt.timedelta", "dt.timedelta(seconds=-1.5)", '{"timedelta":"-PT1.5S"}'),
+        ("uuid.UUID", "uuid.UUID(int=1)", '{"UUID":"00000000-0000-0000-0000-000000000001"}'),
+    ],
+)
+@pytest.mark.parametrize("array", ["list", "deque"])
+def test_times_and_uuids_come_back_as_keys_and_values(load, hint, value, stored, array) -> None:
+    imports = "import datetime as dt, uuid\n"
+    machine, module = load(program(f"dict[{hint}, {array}[{hint}]]", f"{{{value}: {array}([{value}])}}", imports))
+    text = machine.snapshot(state := module.State())
+    assert (stored in text) == (array == "deque")
+    assert repr(machine.load(text)) == repr(state)
+    assert repr(echoed(machine, module.Echo(state.größe))) == repr(state.größe)
+
+
+def test_time_whose_zone_would_be_lost_is_refused(load) -> None:
+    value = "dt.datetime(2027, 1, 31, tzinfo=dt.timezone(dt.timedelta(hours=1), 'MEZ'))"
+    with pytest.raises(MachineError, match=r"State.größe is the datetime .* convert it to UTC"):
+        load(program("dt.datetime", value, "import datetime as dt\n"))

@@ -50,7 +50,7 @@ def load(tmp_path, monkeypatch):
         ("typing.Callable[[int], int] | None = None", "State.value has the type typing.Callable"),
         ("[int] = 0", "State.value has the type"),
         ("dataclasses.InitVar[int] = 0", "State.value has the type dataclasses.InitVar"),
-        ("datetime.datetime | None = None", "State.value has the type datetime"),
+        ("complex = 0", "State.value has the type complex"),
         ("typing.Any = 0", "State.value has the type Any"),
         ("list | None = None", r"State.value has the type list, .* list\[T\]"),
         ("dict[float, int] | None = None", "the keys of a dict must be"),

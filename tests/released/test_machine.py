@@ -5,6 +5,8 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from actors.machine_state import MachineState
 from actors.machines.machine import machine_from
 from actors.snapshots.records import Image
@@ -36,8 +38,9 @@ def test_snapshot_and_log_of_a_machine_give_its_state(tmp_path, monkeypatch) -> 
     del sys.modules["released_bank"]
 
 
-def test_exact_snapshot_and_tagged_commands_give_their_state(tmp_path, monkeypatch) -> None:
-    unpack(ARCHIVE.with_name("machine_values_1.tar.xz"), tmp_path)
+@pytest.mark.parametrize("name", ["machine_values_1.tar.xz", "machine_times_1.tar.xz"])
+def test_exact_snapshot_and_tagged_commands_give_their_state(name, tmp_path, monkeypatch) -> None:
+    unpack(ARCHIVE.with_name(name), tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     machine = machine_from({"RAFT_MACHINE": "released_book:Book"})
     stored, state = json.loads((tmp_path / "stored.json").read_bytes()), machine.new_state()

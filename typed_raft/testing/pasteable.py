@@ -6,6 +6,7 @@ import textwrap
 from collections import Counter, defaultdict, deque
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
+from datetime import date, time, timedelta
 from enum import Enum
 from types import FunctionType
 from typing import Final
@@ -46,10 +47,14 @@ class _Source:
             self.imports[named.__module__].add(named.__qualname__.partition(".")[0])
         return named.__qualname__
 
-    def value(self, value: object) -> str:
+    def value(self, value: object) -> str:  # noqa: PLR0911
         name = self.name(type(value))
         if isinstance(value, Enum):
             return f"{name}.{value.name}" if (value.name or "").isidentifier() else f"{name}({value.value!r})"
+        if isinstance(value, date | time):
+            return f"{name}.fromisoformat({value.isoformat()!r})"
+        if isinstance(value, timedelta):
+            return repr(value).removeprefix("datetime.")
         if is_dataclass(value):
             given = (f"{each.name}={self.value(getattr(value, each.name))}" for each in fields(value) if each.init)
             return f"{name}({', '.join(given)})"
