@@ -51,6 +51,7 @@ class CheckedCopy:
         self._machine: Final = machine
         self._invariants: Final = invariants
         self._listener: Final = listener
+        self._attributes: Final = class_attributes(machine)
         self._state: object = machine.new_state()
         self._twin: Final[object] = machine.new_state()
         self.snapshot = machine.snapshot(self._state)
@@ -67,7 +68,10 @@ class CheckedCopy:
     def query(self, call: Call, snapshot: str) -> Fault | None:
         """Execute a query on the state in `snapshot`, which may be an earlier one."""
         state = self._machine.load(snapshot)
-        if (error := self._execute(state, call)[1]) is not None:
+        outcome, error = self._execute(state, call)
+        if (fault := self._lost_attribute(call, snapshot, outcome, state)) is not None:
+            return fault
+        if error is not None:
             return _raised(call, error)
         try:
             if (after := self._machine.snapshot(state)) == snapshot:
@@ -90,13 +94,13 @@ class CheckedCopy:
         return outcome, error
 
     def _command(self, call: Call) -> Iterator[Fault]:
-        machine, state, attributes = self._machine, self._state, class_attributes(self._machine)
-        outcome, error = self._execute(state, call)
+        machine, state, before = self._machine, self._state, self.snapshot
+        with self._attributes.watched():
+            outcome, error = self._execute(state, call)
+        if (fault := self._lost_attribute(call, before, outcome, state)) is not None:
+            yield fault
         if error is not None:
             yield _raised(call, error)
-        for name, _ in sorted(class_attributes(machine).items() ^ attributes.items()):
-            advice = "Make it a field with an annotation, or annotate it with ClassVar if it is a cache or a metric"
-            yield Fault(name, f"{call} changes the class attribute {name}, which no snapshot holds. {advice}")
         try:
             self.snapshot = machine.snapshot(state)
             self._state = machine.load(self.snapshot)
@@ -108,6 +112,24 @@ class CheckedCopy:
         if (other := outline_of(machine, self._twin)) != self.outline:
             yield _differs(call, "state", self.outline, other)
         yield from self._broken_invariants(state, f"after {call}")  # the copy no longer uses `state`
+
+    def _lost_attribute(self, call: Call, before: str, outcome: str, after: object) -> Fault | None:
+        """Return a fault if a replica that has restarted from the snapshot `before` would do something else."""
+        if not (names := " or ".join(self._attributes.changed)):
+            return None
+        own, other = (outcome, outline_of(self._machine, after)), self._after_restart(call, before)
+        if other == own or other != self._after_restart(call, before):  # then the cause is another, such as a clock
+            return None
+        what, part = ("outcome", 0) if own[0] != other[0] else ("state", 1)
+        shown = ", but after a restart ".join(excerpts(own[part], other[part]))
+        reason = f"{call} depends on the class attribute {names}, which commands change and no snapshot holds"
+        advice = "Make it a field: annotate it, and give a list or dict as `field(default_factory=...)`"
+        return Fault((call.name, "class attribute"), f"{reason}: it gives the {what} {shown}. {advice}")
+
+    def _after_restart(self, call: Call, snapshot: str) -> tuple[str, str]:
+        with self._attributes.restarted():
+            state = self._machine.load(snapshot)
+            return self._machine.execute(state, *call)[0], outline_of(self._machine, state)
 
     def _broken_invariants(self, state: object, when: str) -> Iterator[Fault]:
         for number, invariant in enumerate(self._invariants):

@@ -1,26 +1,101 @@
-"""The attributes without an annotation in a machine's classes. They look like fields, but no snapshot holds them."""
+"""The attributes of a machine's classes. No snapshot holds them, so a restart undoes what commands do to them."""
 
-from annotationlib import Format, get_annotations
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from copy import deepcopy
 from dataclasses import fields, is_dataclass
 from functools import cache
-from typing import NewType, TypeAliasType, get_args, get_origin, get_type_hints
+from typing import Final, NamedTuple, NewType, TypeAliasType, get_args, get_origin, get_type_hints
 
 from actors.machines.machine import Machine
 
+type _Place = tuple[type, str]
 
-def class_attributes(machine: Machine) -> dict[str, str]:
-    """Return the `repr` of each such attribute by its name, as in `Store.values`."""
-    return {
-        f"{cls.__name__}.{name}": repr(value)
-        for cls, annotated in _classes(machine).items()
-        for name, value in vars(cls).items()
-        if not (name.startswith("__") or name in annotated or hasattr(value, "__get__"))
-    }
+_ABSENT: Final = object()
+_UNCOPYABLE: Final = object()
+"""Stands for a value such as a lock, or a metric that has one."""
+
+
+class _Seen(NamedTuple):
+    copy: object
+    text: str
+
+    def matches(self, value: object) -> bool:
+        with suppress(Exception):  # equality is much faster for a large table, but not every class defines it
+            if value == self.copy:
+                return True
+        return repr(value) == self.text
+
+
+class ClassAttributes:
+    """Learns which class attributes the commands change, and can set those back for a while."""
+
+    def __init__(self, machine: Machine) -> None:
+        self._classes: Final = _classes(machine)
+        self._seen: Final[dict[_Place, _Seen]] = {}
+        self._initial: Final[dict[_Place, object]] = {}
+        """The value that each changed attribute had before."""
+
+    @property
+    def changed(self) -> list[str]:
+        """The names of the attributes that a command has changed, as in `Store.values`."""
+        return [f"{cls.__name__}.{name}" for cls, name in self._initial]
+
+    @contextmanager
+    def watched(self) -> Iterator[None]:
+        """Note what the block changes. A change outside it, such as a test's smaller limit, does not count."""
+        before = self._unchanged()
+        for place, value in before.items():
+            if place not in self._seen or not self._seen[place].matches(value):
+                self._seen[place] = _Seen(_copy(value), repr(value))
+        yield
+        for place, value in self._unchanged().items():
+            if place not in before:
+                self._initial[place] = _ABSENT
+            elif (seen := self._seen[place]).copy is not _UNCOPYABLE and not seen.matches(value):
+                self._initial[place] = seen.copy
+
+    @contextmanager
+    def restarted(self) -> Iterator[None]:
+        """Within the block, give the changed attributes their initial values."""
+        current = {(cls, name): vars(cls).get(name, _ABSENT) for cls, name in self._initial}
+        _assign({place: value if value is _ABSENT else deepcopy(value) for place, value in self._initial.items()})
+        try:
+            yield
+        finally:
+            _assign(current)
+
+    def _unchanged(self) -> dict[_Place, object]:
+        return {
+            (cls, name): value
+            for cls in self._classes
+            for name, value in vars(cls).items()
+            if not (name.startswith("__") or hasattr(value, "__get__") or (cls, name) in self._initial)
+        }
 
 
 @cache
-def _classes(machine: Machine) -> dict[type, frozenset[str]]:
-    """Return the dataclasses of the state and requests, their bases and subclasses, and what each declares."""
+def class_attributes(machine: Machine) -> ClassAttributes:
+    """Return the one record for a machine, since its classes outlive each test."""
+    return ClassAttributes(machine)
+
+
+def _copy(value: object) -> object:
+    with suppress(Exception):
+        return deepcopy(value)
+    return _UNCOPYABLE
+
+
+def _assign(values: dict[_Place, object]) -> None:
+    for (cls, name), value in values.items():
+        if value is not _ABSENT:
+            setattr(cls, name, value)
+        elif name in vars(cls):
+            delattr(cls, name)
+
+
+def _classes(machine: Machine) -> list[type]:
+    """Return the dataclasses of the state and requests, with their bases and subclasses."""
     hints: list[object] = [machine.cls, *(each.cls for each in machine.requests.values())]
     classes: list[type] = []
     for hint in hints:  # the list grows
@@ -34,7 +109,4 @@ def _classes(machine: Machine) -> dict[type, frozenset[str]]:
             types = get_type_hints(hint)
             held = [types[each.name] for each in fields(hint)]
         hints.extend(each for each in held if each not in hints)
-    return {
-        cls: frozenset(name for base in cls.__mro__ for name in get_annotations(base, format=Format.FORWARDREF))
-        for cls in classes
-    }
+    return list(dict.fromkeys(classes))

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from functools import cache
 from ipaddress import ip_address
+from threading import Lock
 from time import monotonic
 from typing import ClassVar
 
@@ -30,6 +31,9 @@ class Hosts:
     hosts: dict[str, Host] = field(default_factory=dict)
     PORTS = {"http": 80}
     calls: ClassVar[Counter[str]] = Counter()
+    total = 0
+    known = {}
+    guard = Lock()
 
 
 @cache
@@ -43,10 +47,14 @@ class Add:
 
     def apply(self, hosts: Hosts) -> int:
         hosts.calls["add"] += 1
+        Hosts.total += 1
+        Hosts.last = self.address
         DURATIONS.append((time.perf_counter(), datetime.now()))
         if not self.address:
             raise ValueError("no address")
-        hosts.hosts[_checked(self.address)] = Host()
+        if self.address not in hosts.known:
+            hosts.known[self.address] = _checked(self.address)
+        hosts.hosts[hosts.known[self.address]] = Host()
         return hosts.PORTS["http"]
 
 
@@ -54,6 +62,24 @@ class Add:
 class Alias:
     def apply(self, _: Hosts) -> None:
         Host().aliases.append("lost")
+
+
+@dataclass(frozen=True)
+class HasAlias:
+    def query(self, _: Hosts) -> bool:
+        return bool(Host().aliases)
+
+
+@dataclass(frozen=True)
+class AddAliases:
+    def apply(self, hosts: Hosts) -> None:
+        hosts.hosts |= {alias: Host() for alias in Host.aliases}
+
+
+@dataclass(frozen=True)
+class Lowest:
+    def query(self, hosts: Hosts) -> str:
+        return min(hosts.hosts)
 
 
 @dataclass(frozen=True)

@@ -57,12 +57,14 @@ class Tally:
         counts.refused += 1
         if (line := self._line(refusal)) is not None:
             counts.lines[line] += 1
-            self._examples.setdefault(call.name, f"{call} raises {refusal!r:.200} at {line}")
+            if call.kind == "command":
+                self._examples.setdefault(call.name, f"{call} raises {refusal!r:.200} at {line}")
 
     def suspicion(self) -> str | None:
-        """Describe a request that has never succeeded, and that something other than a `raise` has refused."""
+        """Describe a command of which one line that is no `raise` has refused every try."""
         for name, example in self._examples.items():
-            if not self.exploration.requests[name].succeeded:
+            counts = self.exploration.requests[name]
+            if max(counts.lines.values()) == counts.succeeded + counts.refused:
                 return (
                     f"{name} has never succeeded: {example}.\nEvery ValueError is a refusal, but that line is no "
                     f"`raise`. Fix it, or let the generator draw a request that passes it.\n{self.exploration}"

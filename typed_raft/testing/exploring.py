@@ -66,9 +66,9 @@ def explore[S](
     the initial state and that after each command, and returns False or raises if something is wrong.
 
     Raises AssertionError if an invariant or a rule of Raft is broken, a reply is not linearizable, the replicas differ,
-    a snapshot would lose something, a query or a refused command writes, a command changes an unannotated class
-    attribute, a request raises anything but ValueError, or a line that is no `raise` refuses a request that never
-    succeeds. Each log is also executed in a second process, where sets have another order and the clock is years ahead.
+    a snapshot would lose something, a query or a refused command writes, a request depends on a class attribute that
+    commands change, a request raises anything but ValueError, or a line that is no `raise` refuses every try of a
+    command. Each log is also executed in a second process, where sets have another order and the clock is years ahead.
 
     A failure that a single copy shows is shrunk, and printed as a test. Any other has its seed and a trail. The fuzzer
     cannot see what no request reaches, or what is the same in all executions: a file, a variable of the environment.
@@ -121,7 +121,8 @@ def _run_in_cluster(trials: Trials, seed: int, tally: Tally) -> Failure | str:
         return drawn[-1][0]
 
     user = UserMachine(machine, trials.invariants, draw, tally.add)
-    found = findings_text(simulate(config, seed, machine=user).findings) or _fault_elsewhere(user, seed)
+    with trials.attributes.restarted():
+        found = findings_text(simulate(config, seed, machine=user).findings) or _fault_elsewhere(user, seed)
     if user.failure is not None:
         (fault, calls), seeds = user.failure, dict(drawn)
         return Failure(fault, [Step(seeds[call], call) for call in calls])

@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from actors.machines.machine import Machine
 from simulator.virtual.checked_copy import Call, CheckedCopy, Fault, Invariant, Listener
+from simulator.virtual.class_attributes import class_attributes
 
 _REQUEST_WORK: Final = 2_000
 
@@ -34,6 +35,7 @@ class Trials:
     ) -> None:
         self.machine: Final = machine
         self.invariants: Final = invariants
+        self.attributes: Final = class_attributes(machine)
         self.work = 0
         """A measure of the time spent, which is the same on every computer: roughly the bytes of JSON handled."""
         self._generator: Final = generator
@@ -46,6 +48,10 @@ class Trials:
 
     def run(self, steps: Iterable[Step], listener: Listener | None = None) -> Failure | None:
         """Execute `steps` from the initial state up to the first fault. Leave out those that have changed nothing."""
+        with self.attributes.restarted():
+            return self._run(steps, listener)
+
+    def _run(self, steps: Iterable[Step], listener: Listener | None) -> Failure | None:
         copy, kept = CheckedCopy(self.machine, self.invariants, listener), list[Step]()
         if (fault := copy.check_start()) is not None:
             return Failure(fault, [])
@@ -55,7 +61,7 @@ class Trials:
             self.work += _REQUEST_WORK + len(before)
             if fault := copy.execute(call) or (copy.repeat(call) if call.kind == "query" else None):
                 return Failure(fault, [*kept, Step(seed, call)])
-            if copy.snapshot != before:
+            if copy.snapshot != before or (call.kind == "command" and self.attributes.changed):
                 kept.append(Step(seed, call))
         return None
 
