@@ -32,6 +32,8 @@ Exit code: 0 on success; 1 if a replay stopped before the point; 2 if nothing ca
 _ABSENT: Final = "(absent)"
 _SHORT_MAX: Final = 60
 """Maximum length, in characters of JSON, of a list that is printed in full."""
+_GROUP_MAX: Final = 120
+"""The same for the items that were removed from a longer list, or added to it."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -177,16 +179,20 @@ def _is_short(value: list[Plain]) -> bool:
 
 
 def _changes(before: Sequence[Plain], after: Sequence[Plain]) -> str:
-    """Describe how many items were removed and added, with the last item of each group."""
+    """Describe how many items were removed and added, with the items of each group or its last one."""
     old, new = ([msgspec.json.encode(each) for each in items] for items in (before, after))
     gone, come = Counter(old) - Counter(new), Counter(new) - Counter(old)
     told = [
-        f"{count.total():,} {what}, the last: {_last(items, count)}"
+        f"{count.total():,} {what}{_some(items, count)}"
         for what, count, items in (("removed", gone, before), ("added", come, after))
         if count
     ]
     return "; ".join(told) or "reordered"
 
 
-def _last(items: Sequence[Plain], some: Counter[bytes]) -> str:
-    return next(format_value(item) for item in reversed(items) if msgspec.json.encode(item) in some)
+def _some(items: Sequence[Plain], some: Counter[bytes]) -> str:
+    every = b",".join(some.elements()).decode()
+    if len(every) <= _GROUP_MAX:
+        return f": {every}"
+    last = next(item for item in reversed(items) if msgspec.json.encode(item) in some)
+    return f", the last: {format_value(last)}"

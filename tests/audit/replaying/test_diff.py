@@ -134,7 +134,8 @@ LAST_OF_3 = '{"term":1,"write":{"client":"0010","MID":"3"}}'
         (entries(4, 9), entries(7, 9), f"3 items: 3 removed, the last: {LAST_OF_9.replace('9', '6')}"),
         (entries(4, 9), [], f"0 items: 6 removed, the last: {LAST_OF_9}"),
         (["one two three", "four"] * 4, ["four", "one two three"] * 4, "8 items: reordered"),
-        (["a" * 70], ["a" * 70] * 2, f"2 items: 1 added, the last: {json.dumps('a' * 70)}"),
+        (["a" * 70], ["a" * 70] * 2, f"2 items: 1 added: {json.dumps('a' * 70)}"),
+        (["Eve", "Zoë", "a" * 70, "Gus"], ["Zoë", "a" * 70], '2 items: 2 removed: "Eve","Gus"'),
     ],
 )
 def test_actor_state_diff_of_long_lists_shows_removed_and_added_items(before: Plain, after: Plain, told: str) -> None:
