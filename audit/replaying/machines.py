@@ -1,6 +1,7 @@
 """The user's machine of a trail. A trail is data, so it never decides by itself which code is imported."""
 
 import os
+from bdb import BdbQuit
 from collections.abc import Callable
 from contextlib import suppress
 from typing import override
@@ -28,6 +29,8 @@ class ReplayedMachine(Machine):
     ) -> tuple[str, Exception | None]:
         """Execute a request, and report a crash to `on_crash`."""
         outcome, error = super().execute(state, kind, name, arguments, refusals)
+        if isinstance(error, BdbQuit):  # the user has left the debugger
+            raise error
         if error is not None:
             self.on_crash(crash_of(self, kind, name, arguments, error), error)
         return outcome, error

@@ -156,10 +156,16 @@ class Cluster(ABC):
 
     def send(self, content: Content, to: NodeId) -> Attempt:
         """Send a request to a live node."""
-        attempt = self.run.clients.send_once(self.now, content, to)
+        return self._sent(self.run.clients.send_once(self.now, content, to))
+
+    def retry(self, redirected: Attempt, to: NodeId) -> Attempt:
+        """Send a request again, under a new MID that the trail links to the first."""
+        return self._sent(self.run.clients.retry_once(self.now, redirected.request, to))
+
+    def _sent(self, attempt: Attempt) -> Attempt:
         self.pending.append(attempt)
         self.last_request = attempt, ""
-        self.transcript.add(self.now, f"the client sent `{self.text_of(attempt)}` to {to}")
+        self.transcript.add(self.now, f"the client sent `{self.text_of(attempt)}` to {attempt.replica}")
         self.perform()
         return attempt
 

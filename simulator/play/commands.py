@@ -74,19 +74,18 @@ class Commands:
         attempt = cluster.send(content, target)
         if not self._waits:
             return
-        attempts, cluster.transcript.omits_repeats = 1, True
+        cluster.transcript.omits_repeats = True
         for pause_s in (0, *[_RETRY_S] * round(WAIT_S / _RETRY_S)):
             self._await(attempt, deadline)
             if node or attempt.outcome is not Outcome.REDIRECTED or cluster.now + pause_s >= deadline:
                 break
             cluster.run_until(lambda: False, pause_s)
             if cluster.running():
-                attempt = cluster.send(content, self._target(attempt.named_leader))
-                attempts += 1
+                attempt = cluster.retry(attempt, self._target(attempt.named_leader))
         cluster.run_until(lambda: False, _ROUND_S)
         if attempt in cluster.pending:
             self.notes.append(pending_text(cluster, attempt))
-        elif attempts > 1 and attempt.outcome is Outcome.REDIRECTED:
+        elif (attempts := len(attempt.request.attempts)) > 1 and attempt.outcome is Outcome.REDIRECTED:
             self.notes.append(f"The client gave up after {attempts} attempts, all of which were redirected.")
 
     def _await(self, attempt: Attempt, deadline: float) -> None:

@@ -103,6 +103,19 @@ def test_timeline_quotes_requests_and_outcomes(audit):
     assert re.findall(r"sends ok +\S+ (.*) →", replies) == ['result "Zoë"', "refused: Zoë has it", 'result "Zoë"']
 
 
+def test_timeline_follows_a_redirected_request_of_play_to_its_result(audit):
+    first = re.search(r"sends redirect +(\S+)", audit("timeline", "--kind", "redirect")[1])[1]
+    assert 'result "Zoë"' in audit("timeline", "--mid", first)[1]
+
+
+def test_debugger_stops_at_a_breakpoint_in_the_machine_and_quitting_there_is_no_crash(audit):
+    delivery = audit("timeline", "--kind", "Apply", "--places")[1].splitlines()[-1].split()[1]
+    typed = f"tbreak türen.py:{CRASH_LINE - 1}\nc\np self, doors.released\nq\n"
+    code, printed = audit("state", "--at", delivery, "--pdb", typed=typed)
+    assert "(Release(door='Gate'), 0)" in printed
+    assert (code, "crashed" in printed) == (0, False)
+
+
 def test_edited_code_loads_and_writes_snapshots_with_the_recorded_digest():
     machine = ReplayedMachine(Bank, "recorded")
     records = dict(MachineState(machine, 0, Image()).take_changes())

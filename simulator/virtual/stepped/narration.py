@@ -4,16 +4,20 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
+from msgspec import to_builtins
+
 from actors.runtime.interface import Handler
 from audit.timeline.describe_messages import (
     by_write,
     describe_actor_message,
     describe_fields,
     describe_write,
+    quoted,
     shortened,
 )
 from audit.timeline.sentences import Narration, Weight, log_sentences
 from messages.consensus import Inbound
+from messages.descriptions import describe_request
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
 from messages.wire import (
@@ -21,9 +25,9 @@ from messages.wire import (
     AppendEntries,
     AppendRejected,
     ClientRequest,
+    MachineCommand,
     MachineQuery,
     PeerMessage,
-    ReadRequest,
     WriteRequest,
 )
 from simulator.manual.transcript import Transcript
@@ -89,15 +93,16 @@ def entry_text(entry: Entry) -> str:
     return by_write(entry)
 
 
-def _subject(read: ReadRequest) -> str:
-    return shortened(read.name if isinstance(read, MachineQuery) else read.key)
+def _subject(request: ClientRequest) -> str:
+    if isinstance(request, MachineCommand | MachineQuery):
+        return quoted(describe_request(to_builtins(request)))
+    return describe_write(request.to_write()) if isinstance(request, WriteRequest) else shortened(request.key)
 
 
 def message_text(message: PeerMessage | ClientRequest, *, is_paper: bool = False) -> str:
     """Format a network message with its sender and receiver. `is_paper` omits the reply fields of the extensions."""
     if isinstance(message, ClientRequest):
-        what = describe_write(message.to_write()) if isinstance(message, WriteRequest) else _subject(message)
-        return f"client → {message.dst} {message.type} {what}"
+        return f"client → {message.dst} {message.type} {_subject(message)}"
     fields = describe_fields(message, by_write)
     match message:
         case AppendEntries() if not message.entries:

@@ -5,6 +5,15 @@ from pathlib import Path
 
 from tests.audit.browser import Browser
 
+CUT_OFF = """[...document.querySelectorAll("body *")].filter((each) => {
+  const { overflowX, overflowY } = getComputedStyle(each);
+  const scrolls = each.matches("[role=tabpanel], #picture, #names");
+  return each.clientWidth && !each.matches("select, input, #picture") && (
+    (overflowX !== "visible" && each.scrollWidth > each.clientWidth + 1)
+    || (overflowY !== "visible" && !scrolls && each.scrollHeight > each.clientHeight + 1)
+    || each.getBoundingClientRect().right > innerWidth + 1);
+}).map((each) => `${each.id || each.tagName}: ${each.textContent.slice(0, 80)}`)"""
+
 
 @dataclass(frozen=True, slots=True)
 class Shown:

@@ -1,14 +1,10 @@
 """The page of a run of a user's machine, in a window of 800 by 600."""
 
-import re
-import shutil
-
 import pytest
 
 from audit.__main__ import main
 from tests.audit.machine_run import CRASH_LINE
-from tests.audit.page.open_page import opened
-from tests.audit.page.test_small_window import CUT_OFF
+from tests.audit.page.open_page import CUT_OFF, opened
 
 pytestmark = pytest.mark.processes
 
@@ -19,11 +15,7 @@ REFUSAL = "refused `Acquire door=Tür owner=Bob`: Zoë has it"
 def page(chrome, doors, tmp_path_factory):
     chrome.call("Emulation.setDeviceMetricsOverride", width=800, height=600, deviceScaleFactor=1, mobile=False)
     path = tmp_path_factory.mktemp("page") / "run.html"
-    network = shutil.copytree(doors.trail, path.with_name("trail")) / "network.jsonl"
-    text = network.read_text("utf-8")
-    first, retry = re.findall(r'("first":"[^"]+").*"Holder"', text)
-    network.write_text(text.replace(retry, first), "utf-8")  # `simulate` links a retry to its first attempt; `play` not
-    assert main(["page", str(network.parent), "-o", str(path)]) == 0
+    assert main(["page", doors.trail, "-o", str(path)]) == 0
     return path
 
 

@@ -7,20 +7,11 @@ import pytest
 from audit.__main__ import main
 from audit.page import write_page
 from simulator.play.command import main as play
-from tests.audit.page.open_page import opened
+from tests.audit.page.open_page import CUT_OFF, opened
 from tests.audit.page.runs import Recorder
 from tests.simulator.play.sessions import new_session, output
 
 pytestmark = pytest.mark.processes
-
-CUT_OFF = """[...document.querySelectorAll("body *")].filter((each) => {
-  const { overflowX, overflowY } = getComputedStyle(each);
-  const scrolls = each.matches("[role=tabpanel], #picture, #names");
-  return each.clientWidth && !each.matches("select, input, #picture") && (
-    (overflowX !== "visible" && each.scrollWidth > each.clientWidth + 1)
-    || (overflowY !== "visible" && !scrolls && each.scrollHeight > each.clientHeight + 1)
-    || each.getBoundingClientRect().right > innerWidth + 1);
-}).map((each) => `${each.id || each.tagName}: ${each.textContent.slice(0, 80)}`)"""
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -68,3 +68,9 @@ def test_bytes_are_shown_as_typed_and_a_value_that_does_not_fit_gets_a_reason():
     for word in "colour=BLUE", "weight=nan", "size=3", "labels=[1]":
         assert "`: fail: Ship does not fit" in output(session, f"send Ship {word}")
     assert "is not JSON" in output_or_error(session, "send Ship labels=[a]")
+
+
+def test_shown_messages_quote_a_request_with_its_arguments():
+    session = Session(SteppedCluster(3, 1, machine=machine_of(Bank)))
+    session.cluster.transcript.shows_messages = True
+    assert "client → 0000 command Deposit name=Zoë amount:=5" in output(session, "send Deposit name=Zoë amount=5")
