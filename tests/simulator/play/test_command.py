@@ -10,11 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from actors.machines.machine import machine_of
+from examples.locks import Locks
 from simulator.play.command import main
 from simulator.play.language import COMMANDS
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
 from simulator.report import trails
+from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.documents import DOCS
 from tests.simulator.play.sessions import FORGETFUL, new_session, output
 from tests.simulator.play.terminal import ENVIRONMENT, HANG_S, PLAY, terminal
@@ -153,8 +156,10 @@ def test_session_in_the_manual_prints_the_lines_shown():
     session, page = new_session(), (DOCS / "play.md").read_text("utf-8")
     examples = re.findall(r"^raft> (.+)\n((?:(?!raft> |```).*\n)*)", page, re.MULTILINE)
     assert examples
+    of_machine = Session(SteppedCluster(5, 1, machine=machine_of(Locks)))
     for line, shown in examples:
-        assert set(shown.splitlines()) - {"  ..."} <= set(output(session, line).splitlines())
+        printed = output(of_machine if line.startswith("send ") else session, line)
+        assert set(shown.splitlines()) - {"  ..."} <= set(printed.splitlines())
 
 
 def test_help_lists_every_command(capsys):
