@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.audit.page.open_page import opened
 from tests.simulator.play.browser.view import View, playing
 
 pytestmark = pytest.mark.processes
@@ -47,6 +48,11 @@ def test_lock_is_acquired_refused_and_still_held_after_the_leader_is_killed(chro
         view.click("[data-node='0001'] .body")
         assert view.texts("#card .tabs button") == ["Acquire", "Release", "Holders"]
         assert ("Put" in view.text("#card"), view.cut_off_texts(), chrome.errors) == (False, [], [])
+        play.type("page run.html", "Wrote run.html")
+        events = opened(chrome, tmp_path / "run.html").text("#panel-events").replace("`", "")
+    assert "answered Acquire lock=door owner=Żaneta now:=0.0 with 1" in events
+    assert "refused Acquire lock=door owner=Bob now:=0.0: Żaneta holds door" in events
+    assert 'answered Holders with {"door": "Żaneta"}' in events
 
 
 def test_form_offers_the_names_of_an_enum_and_leaves_an_empty_field_to_its_default(chrome, tmp_path):
@@ -65,3 +71,15 @@ def test_form_offers_the_names_of_an_enum_and_leaves_an_empty_field_to_its_defau
         view.click("#card button", "Send")
         assert view.commands()[-1] == """send Ship content='it'"'"'s' colour=GREEN 0000 &"""
         assert (outcome(view), chrome.errors) == ('ok "it\'s; Colour.GREEN; 1"', [])
+
+
+def test_markup_and_quotes_of_a_user_stay_text_in_the_form_the_outcome_and_the_state(chrome, tmp_path):
+    name = "<img src=x>'Ż' &amp;"
+    with playing(tmp_path, "--nodes", "3", machine="examples.locks:Locks") as play:
+        view = View(chrome, play.address)
+        view.start_afresh()
+        assert send(view, "Acquire", lock='"A" &', owner=name) == "ok 1"
+        assert send(view, "Acquire", owner="Bob").startswith("refused: <img src=x>'Ż'")
+        assert f'refused: {name} holds "A" &' in view.text("#transcript")
+        assert f'"owner":"{name}"' in view.text("#copies")
+        assert (chrome.evaluate("document.images.length"), chrome.errors) == (0, [])
