@@ -35,12 +35,15 @@ class Outcome(NamedTuple):
         return f"{self.kind}{separator}{self.detail}" if self.detail else self.kind
 
 
-def describe_request(request: Fields) -> str:
-    """Return a request as it is typed in `play`, without `send`: `put fruit 'a pear'`, `Acquire lock=door n:=2`."""
-    return " ".join(map(_quoted, request_words(request)))
+def describe_request(request: Fields, typed: Mapping[str, str | None] | None = None) -> str:
+    """Return a request as it is typed in `play`, without `send`: `put fruit 'a pear'`, `Acquire lock=door n:=2`.
+
+    `typed` has the text of each argument whose type is known, or None if only JSON can express its value.
+    """
+    return " ".join(map(_quoted, request_words(request, typed)))
 
 
-def request_words(request: Fields) -> Iterator[str]:
+def request_words(request: Fields, typed: Mapping[str, str | None] | None = None) -> Iterator[str]:
     """Yield the name of a request, and then its arguments, without quotes."""
     kind = str(request.get("type"))
     arguments = {name: value for name, value in request.items() if name not in _ENVELOPE and name != "since"}
@@ -53,7 +56,8 @@ def request_words(request: Fields) -> Iterator[str]:
         texts = {name: json.encode(value).decode() for name, value in arguments.items()}
     yield kind
     for name, text in texts.items():
-        yield f"{name}={json.decode(text)}" if text.startswith('"') else f"{name}:={text}"
+        plain = (typed or {}).get(name, json.decode(text) if text.startswith('"') else None)
+        yield f"{name}:={text}" if plain is None else f"{name}={plain}"
 
 
 def outcome_of(reply: Fields, *, of_machine: bool) -> Outcome:

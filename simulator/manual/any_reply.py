@@ -18,7 +18,7 @@ ADDRESS: Final = ("src", "dst", "leader", "MID")
 def request_text(request: Request, machine: Machine | None) -> str:
     """Format a request as the command that sends it."""
     if request.fields is not None:
-        return f"send {describe_request(request.fields | _typed_arguments(request, machine))}"
+        return f"send {describe_request(request.fields, _typed_texts(request, machine))}"
     if request.expected is not None:
         return describe_request(
             {"type": "cas", "key": request.key, "expected": request.expected, "value": request.value}
@@ -27,12 +27,11 @@ def request_text(request: Request, machine: Machine | None) -> str:
     return describe_request({"type": request.kind, "key": request.key} | value)
 
 
-def _typed_arguments(request: Request, machine: Machine | None) -> dict[str, object]:
+def _typed_texts(request: Request, machine: Machine | None) -> dict[str, str | None]:
     if machine is None or (known := machine.requests.get(request.key)) is None:
         return {}
     types, given = field_types(known.cls), msgspec.json.decode(request.value)
-    shown = {name: types[name].shown(value) if name in types else value for name, value in given.items()}
-    return {"arguments": msgspec.json.encode(shown).decode()}
+    return {name: types[name].text(value) for name, value in given.items() if name in types}
 
 
 def reply_fields(payload: bytes) -> dict[str, object]:

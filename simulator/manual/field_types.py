@@ -5,7 +5,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
-from enum import Enum
+from enum import Enum, Flag
 from types import NoneType
 from typing import Final, Literal, get_args, get_origin, get_type_hints
 
@@ -52,7 +52,8 @@ class FieldType:
         for value in self._named.values():
             if str(value) == text:
                 return value
-        for each in (each for each in (int, float, bool, NoneType) if each in self._members):
+        kinds = [int if isinstance(each, type) and issubclass(each, Flag) else each for each in self._members]
+        for each in (each for each in (int, float, bool, NoneType) if each in kinds):
             with suppress(msgspec.ValidationError):
                 value = msgspec.convert(text, each, strict=False)
                 return text if isinstance(value, float) and not math.isfinite(value) else value
@@ -85,12 +86,13 @@ class FieldType:
             classes.extend(cls.__subclasses__())
         return given
 
-    def shown(self, stored: object) -> object:
-        """Return a JSON value with the text of bytes in place of Base64, as it is typed."""
-        if bytes in self._members and isinstance(stored, str) and stored not in self._named:
+    def text(self, stored: object) -> str | None:
+        """Return the printable text that `scalar` reads as a name's JSON value or a JSON string, if there is one."""
+        texts = [name for name, value in self._named.items() if value == stored]
+        if isinstance(stored, str):
             with suppress(ValueError):
-                return b64decode(stored, validate=True).decode(errors="backslashreplace")
-        return stored
+                texts.append(b64decode(stored).decode() if bytes in self._members else stored)
+        return next((each for each in texts if each.isprintable() and self.scalar(each) == stored), None)
 
 
 def field_types(cls: type) -> dict[str, FieldType]:

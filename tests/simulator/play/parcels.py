@@ -3,7 +3,7 @@
 from collections import Counter, deque
 from dataclasses import dataclass, field
 from decimal import Decimal
-from enum import Enum
+from enum import Enum, IntFlag
 from typing import Annotated, Literal
 
 from msgspec import Meta
@@ -12,6 +12,11 @@ from msgspec import Meta
 class Colour(Enum):
     RED = "rot"
     GREEN = "grün"
+
+
+class Care(IntFlag):
+    DRY = 1
+    COLD = 2
 
 
 @dataclass
@@ -58,6 +63,7 @@ class Ship:
     content: bytes = b""
     colour: Colour | None = Colour.RED
     size: Literal[1, 2] = 1
+    care: Care = Care.DRY
     is_urgent: bool = False
     weight: float | None = None
     note: str | None = ""

@@ -1,16 +1,19 @@
 """`play` with a user's machine, in virtual time."""
 
+import shlex
 from collections import Counter, deque
 from decimal import Decimal
 
 import pytest
 
 from actors.machines.machine import machine_of
+from simulator.clients.requests import Request
+from simulator.manual.any_reply import request_text
 from simulator.play.any_request import content_by_name
 from simulator.play.session import Session
 from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.machines.bank import Bank
-from tests.simulator.play.parcels import Colour, Depot, Insure, Label, Ship, Stamp, Sticker
+from tests.simulator.play.parcels import Care, Colour, Depot, Insure, Label, Ship, Stamp, Sticker
 from tests.simulator.play.sessions import output, output_or_error
 
 
@@ -38,6 +41,8 @@ def test_requests_are_sent_by_name_and_an_invalid_one_gets_a_reason():
         ("colour=grün", Colour.GREEN),
         ("colour=null", None),
         ("size=2", 2),
+        ("care=COLD", Care.COLD),
+        ("care=3", Care.DRY | Care.COLD),
         ("is_urgent=True", True),
         ("weight=1.5", 1.5),
         ("note=null", "null"),
@@ -60,6 +65,19 @@ def test_value_is_read_by_the_type_of_its_field(word, value):
     cls = Ship if name in Ship.__annotations__ else Insure
     request = machine.decode("command", cls.__name__, content_by_name(machine, cls.__name__, [word]).value)
     assert request == cls(**{name: value})
+
+
+@pytest.mark.parametrize(
+    "word",
+    ["content=żółw", r"content=\xff", 'content:="/w=="', 'content:="AAo="', "colour=GREEN", "care=COLD", "care:=3",
+     r'note:="a\nb"', "note=null", "note:=null", "note=<b>'é'</b>"],
+)  # fmt: skip
+def test_request_is_quoted_as_a_command_that_sends_the_same_values(word):
+    machine = machine_of(Depot)
+    content = content_by_name(machine, "Ship", [word])
+    _, name, *words = shlex.split(request_text(Request(client="0015", asked_at=0, **content._asdict()), machine))
+    assert word in words
+    assert content_by_name(machine, name, words) == content
 
 
 def test_bytes_are_shown_as_typed_and_a_value_that_does_not_fit_gets_a_reason():
