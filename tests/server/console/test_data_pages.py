@@ -12,6 +12,7 @@ import redis
 
 import typed_raft
 from server.console.keys import STRING_PAGE_BYTES
+from server.console.slow_commands import ENTRIES_MAX
 from tests.audit.browser import chromium
 from tests.documents import DOCS
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
@@ -182,6 +183,14 @@ def test_slow_script_is_listed_with_the_clients_that_waited_for_it_and_a_cut_is_
     assert page.text(".remark").startswith(f"The list is cut: it lacks {oldest - first} earlier commands of node ")
     assert first > 0
     assert "Raise slowlog-max-len" in page.text(".remark")
+    store.config_set("slowlog-max-len", 2 * ENTRIES_MAX)
+    store.config_set("slowlog-log-slower-than", 0)
+    for _ in range(ENTRIES_MAX):
+        store.ping()
+    store.config_set("slowlog-log-slower-than", 100_000)
+    visit("slow")
+    assert f"This page reads only {ENTRIES_MAX}; SLOWLOG GET -1 returns" in page.text(".remark")
+    store.config_set("slowlog-max-len", 128)
 
 
 def test_map_of_deeply_nested_values_is_shown_in_proportion_to_its_size(page, store, visit) -> None:
