@@ -27,7 +27,7 @@ from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER, ConversationStage, PlainClient
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client.errors import is_outage
-from typed_raft.client.places import PLACES_MAX
+from typed_raft.client.places import OWN_MAX, PLACES_MAX
 
 STEP_S: Final = 0.002
 STUCK_S: Final = 90.0
@@ -162,6 +162,7 @@ class _Play:
         """True if there is no fault, but the cluster is busy for longer than the failover timeout."""
         if self._is_only_busy:
             self._options["failover_timeout_s"] = 1.0
+        self.own_places = own.choice((1, OWN_MAX))
         self._writes: dict[bytes, _Write] = {}
         self._length = 0
         """The greatest length of the list that any task has seen."""
@@ -302,6 +303,8 @@ def play(seed: int) -> Result:
             stack.enter_context(patch(f"typed_raft.client.{module}.Dialer", lambda *_: game.network.dial))
         stack.enter_context(patch("typed_raft.client.pools.ALONE_S", 0.1))
         stack.enter_context(patch("typed_raft.client.places.PLACES_MAX", game.places))
+        stack.enter_context(patch("typed_raft.client.places.OWN_MAX", game.own_places))
+        stack.enter_context(patch("typed_raft.client.places.SHRINK_S", 0.1))
         runner = stack.enter_context(asyncio.Runner(loop_factory=lambda: _StageLoop(game.stage.cluster)))
         runner.get_loop().set_exception_handler(lambda _, context: errors.append(context))
         try:

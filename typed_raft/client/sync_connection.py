@@ -222,12 +222,21 @@ class _Pool(redis.ConnectionPool):
         # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
-            kind = self.connection_class
-            self.calls = ThreadCalls(kind, self.connection_kwargs, self.max_connections)
+            self.calls = ThreadCalls(self)
         self._made: list[Any] = []
         super().reset()
         _pools.add(self)
         _free_sessions_on_exit_of_worker(os.getpid())
+
+    def count_in_use(self) -> int:
+        """Return the number of connections that are taken from the pool."""
+        return len(self._in_use_connections)
+
+    def close_idle(self, kept: int) -> None:
+        """Close the idle connections, except the `kept` ones that would be used next."""
+        with self._lock:
+            for connection in self._available_connections[:-kept]:
+                connection.disconnect()
 
     def make_connection(self) -> Any:
         connection: Any = super().make_connection()

@@ -4,6 +4,7 @@ import asyncio
 import enum
 import math
 import threading
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -17,7 +18,7 @@ from typed_raft import UnavailableError
 from typed_raft.client import places
 from typed_raft.client.errors import NoNodeError
 from typed_raft.client.failover import time_limit
-from typed_raft.client.places import Claim, Places, new_places
+from typed_raft.client.places import PLACES_MAX, Claim, Places, new_places
 from typed_raft.testing import LocalCluster
 
 CALLERS = 40
@@ -98,14 +99,67 @@ def test_renewals_pass_the_queue_and_closing_the_client_fails_it(node):
     asyncio.run(run())
 
 
+@pytest.fixture
+def limit_files(monkeypatch):
+    monkeypatch.setattr(places, "PLACES_MAX", PLACES_MAX)
+    monkeypatch.setattr(places, "_borrowers", weakref.WeakSet())
+    return lambda files: monkeypatch.setattr(places, "open_files_max", lambda: files)
+
+
+def burst(own: Places) -> int:
+    """Return the number of places that a burst gets at once, and end it."""
+    claims = [Claim(own, threading.Event, lambda: 0.0, None, 10.0, math.inf).__enter__() for _ in range(1100)]
+    count = sum(each.has_place for each in claims)
+    for each in reversed(claims):
+        each.__exit__(None, None, None)
+    return count
+
+
 @pytest.mark.parametrize(
     ("files", "max_connections", "counts"),
     [(1024, 2**31, [170, 85]), (2**20, 2**31, [1000, 500]), (1024, 100, [50, 25]), (1024, 1, [1, 1])],
 )
-def test_places_leave_room_within_both_limits(monkeypatch, files, max_connections, counts):
-    monkeypatch.undo()
-    monkeypatch.setattr(places, "open_files_max", lambda: files)
-    assert [each.count for each in new_places(max_connections)] == counts
+def test_places_leave_room_within_both_limits(limit_files, files, max_connections, counts):
+    limit_files(files)
+    assert list(map(burst, new_places(max_connections, lambda: 0))) == counts
+
+
+def test_clients_of_a_process_share_the_files_until_they_shrink_or_are_closed_or_garbage(limit_files):
+    limit_files(1024)
+    clients = [new_places(2**31, lambda: 0)[0] for _ in range(20)]
+    assert list(map(burst, clients)) == [170, 150] + [32] * 18
+    clients[0].close()
+    assert burst(clients[-1]) == 170
+    del clients[-1]
+    assert burst(clients[-1]) == 170
+    clients[-1].shrink()
+    assert burst(clients[-2]) == 170
+
+
+@pytest.mark.processes
+def test_connections_of_a_past_burst_are_closed_and_the_next_burst_opens_them_again(stage, node, monkeypatch):
+    monkeypatch.setattr(places, "PLACES_MAX", CALLERS)
+    monkeypatch.setattr(places, "OWN_MAX", 2)
+    monkeypatch.setattr(places, "SHRINK_S", 0.05)
+    stage.stores.append(store := stage.module.connect(node.address, client_name="burst", failover_timeout_s=60))
+    stage(store.delete("hits"))
+    for done in (0, CALLERS):
+        counts = concurrently(stage, lambda: store.eval("return redis.call('incr', 'hits')", 0))
+        assert sorted(counts) == list(range(done + 1, done + CALLERS + 1))
+        until(lambda: sum(each["name"] == "burst" for each in stage(store.client_list())) <= 2, "they stay open")
+
+
+@pytest.mark.processes
+def test_burst_leaves_blocked_commands_over_half_of_max_connections(limit_files, node):
+    async def run() -> None:
+        async with typed_raft.asyncio.connect(node.address, max_connections=20, failover_timeout_s=60) as store:
+            pops = asyncio.gather(*(store.blpop(["crowded"], 60) for _ in range(14)))
+            assert await asyncio.gather(*(store.eval("return 1", 0) for _ in range(CALLERS))) == [1] * CALLERS
+            await store.rpush("crowded", *range(14))
+            await pops
+
+    limit_files(128)
+    asyncio.run(run())
 
 
 Option = enum.Enum("Option", {"BLOCK": "BLOCK"}, type=str)
@@ -136,7 +190,7 @@ class Queue:
     """Two holders and two waiters that all arrive at time 0, with a failover timeout of 10 s."""
 
     def __init__(self, limit_s: float = math.inf) -> None:
-        self.now, self.places = 0.0, Places(2)
+        self.now, self.places = 0.0, Places(2, 2, 0, lambda: True)
         self.claims = [
             Claim(self.places, threading.Event, lambda: self.now, None, 10.0, limit_s).__enter__() for _ in range(4)
         ]

@@ -12,8 +12,20 @@ import typed_raft
 from tests.layout import ROOT
 from typed_raft.client import _INSTALL, REDIS_PY_VERSIONS
 
-PRIVATE_MEMBERS = {"_close", "_connect", "_sock", "_reader", "_writer", "_wrap_socket_with_ssl", "_lock"}
-"""The first six replace the sockets. The lock of the pool is not reentrant in all versions."""
+PRIVATE_MEMBERS = {
+    "_close",
+    "_connect",
+    "_sock",
+    "_reader",
+    "_writer",
+    "_wrap_socket_with_ssl",
+    "_lock",
+    "_in_use_connections",
+    "_available_connections",
+}
+"""The first six replace the sockets. The lock of the pool is not reentrant in all versions, and it has no public
+way to count or close some of its connections.
+"""
 
 
 def test_supported_versions_of_redis_py_are_those_of_the_package_and_of_ci() -> None:
