@@ -21,7 +21,7 @@ from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, MEMORY_FOR_READS_MAX, MEMORY_PER_BYTE_READ, TEXT_BYTES_MAX
-from kvstore.lua.instances import INSTANCES_BYTES_MAX
+from kvstore.lua.instances import INSTANCES_BYTES_MAX, OWN_BYTES
 from kvstore.lua.runner import TIME_LIMIT_MS
 from messages.attachments import LONG
 from messages.kvstore.sizes import PART_BYTES_MAX
@@ -174,8 +174,9 @@ DIFFERENCES: Final = {
         "after a failover, in and after a call that is retried because of one, and after a call that is aborted or "
         "rolled back. A rollback can be invisible: a membership change, or a slow call that delays other clients' "
         "pops, can make the leader undo a call and run it again.",
-        "If all libraries together exceed their [memory limit](#limits), the largest one loses its variables, and the "
-        "leader logs `library.evicted`. Each library that has been called takes at least 350 kB.",
+        "Each library that has been called takes at least 350 kB, and has 1 MB for itself. Libraries that need more "
+        "share a [memory limit](#limits). If they exceed it, the largest one loses its variables, and the leader logs "
+        "`library.evicted`.",
     ),
 }
 """The differences from Redis 7.2, by heading."""
@@ -328,7 +329,8 @@ def text() -> str:
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
         "Functions": FUNCTIONS_MAX,
         "Bytes of function libraries": LIBRARIES_BYTES_MAX,
-        "Bytes of memory for the variables of all libraries, between calls": INSTANCES_BYTES_MAX,
+        "Bytes of memory that each library has for itself, between calls": OWN_BYTES,
+        "Bytes of further memory that all libraries share, between calls": INSTANCES_BYTES_MAX,
         "Bytes per function name, or first line of a library": FUNCTION_NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,

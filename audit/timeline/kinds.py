@@ -34,7 +34,7 @@ These are the main events, with their fields:
   `unauthenticated`), `door.shut` (`error`) if the node cannot accept connections.
 - Health and the named master: `health.changed` (`member`, `state`, `why`), `master.named` (`master`, `epoch`).
 - Integrity checks: `storage.damaged` (`reason`), `data.differs`. The replay of this process ends there.
-- Function libraries: `library.evicted` (`digest`, `bytes`) at their memory limit. The replay ends there too.
+- Function libraries: `library.evicted` (`digest`, `bytes`) at their memory limit.
 """
 
 from collections.abc import Collection, Iterable

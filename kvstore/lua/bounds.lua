@@ -4,7 +4,7 @@ local internal = ...
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
 local clock, getinfo, sethook, time = os.clock, debug.getinfo, debug.sethook, os.time
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
-local limit_memory, max, min = internal.limit_memory, math.max, math.min
+local limit_memory, floor, max, min = internal.limit_memory, math.floor, math.max, math.min
 
 local NO_MEMORY = "not enough memory"
 local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
@@ -23,15 +23,6 @@ local extends, near_s = false, NEAR_S -- whether `ends` can move; how long befor
 local memory_max = 0 -- the limit of the whole interpreter while the script runs, in bytes
 local spare = 0 -- the bytes by which the replies to its commands may still raise that limit
 local kept = 0 -- memory in use after the last full collection, in KB
-local follows_memory = false -- whether each check sets `every` by the memory in use
-
-local function interval_for_memory() -- the more memory, the longer one instruction can take
-  local steps, size = SELDOM, gcinfo()
-  while size > 2 * LARGE_KB and steps > OFTEN do
-    steps, size = steps / 2, size / 2
-  end
-  return max(steps - steps % 1, OFTEN)
-end
 
 function internal.stop(why)
   stopped = stopped or why
@@ -55,21 +46,25 @@ local function is_time_over()
   return not extends
 end
 
-local function check_limits()
-  used = used + every
-  if follows_memory then
-    every = interval_for_memory()
-  end
-  local now = time()
+local function must_stop(now)
   if now ~= second or cpu_s > ends - near_s then -- reading the CPU time is a system call, and costs up to 500 steps
     second, cpu_s = now, clock()
   end
-  if stopped or used >= allowed or (cpu_s > ends and is_time_over()) then
-    sethook(check_limits, "", 1) -- a script that catches this error fails again at its next instruction
-    local running = getinfo(2, "f").func
-    if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
-      internal.stop(used >= allowed and "steps" or "time")
-    end
+  return stopped or used >= allowed or (cpu_s > ends and is_time_over())
+end
+
+local function abort(hook) -- must be called by that hook itself
+  sethook(hook, "", 1) -- a script that catches this error fails again at its next instruction
+  local running = getinfo(3, "f").func
+  if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
+    internal.stop(used >= allowed and "steps" or "time")
+  end
+end
+
+local function check_limits()
+  used = used + every
+  if must_stop(time()) then
+    abort(check_limits)
   else
     sethook(check_limits, "", every - CHECK_STEPS) -- restarts the count, which must not depend on the clocks
   end
@@ -94,19 +89,52 @@ function internal.library_call(...)
   return check_every(OFTEN, pcall(call_with_few_checks, ...))
 end
 
+local function watch() -- starts the checks in the running coroutine
+  sethook(check_limits, "", every)
+end
+
+-- A library's instance has all of its memory at once, and the more it uses, the longer one instruction can take. So it
+-- has further checks within each block of `SELDOM` steps. Their number depends on the garbage collector, which a replay
+-- does not repeat exactly, so only whole blocks are counted.
 if internal.keeps_library then
-  local function restore(followed, ...)
-    follows_memory = followed
-    if followed and gcinfo() > 2 * LARGE_KB then
-      return check_every(OFTEN, ...)
+  local is_cheap, is_relaxed = false, false -- in `library_call`; in a block that began there, and has only one check
+
+  local function interval() -- has no branch, so that its own steps do not depend on the memory
+    return floor(max(OFTEN, SELDOM * min(1, 2 * LARGE_KB / gcinfo())))
+  end
+
+  function watch()
+    is_cheap, is_relaxed = false, false
+    local left, steps = SELDOM, interval() -- the steps until the end of the block, and until the next check
+    local function check()
+      left = left - steps
+      if left == 0 then
+        used, left, is_relaxed = used + SELDOM, SELDOM, is_cheap
+        steps = (is_cheap or gcinfo() <= 2 * LARGE_KB) and SELDOM or interval()
+      elseif left < steps then
+        steps = left
+      end
+      if must_stop(time()) then
+        abort(check)
+      else
+        sethook(check, "", steps + 1) -- the return from this function is a step too
+      end
+    end
+    sethook(check, "", steps + 1)
+  end
+
+  local function restore(was_cheap, ...)
+    is_cheap = was_cheap
+    if is_relaxed then
+      watch()
     end
     return ...
   end
 
   function internal.library_call(...)
-    local followed = follows_memory
-    follows_memory, every = false, SELDOM
-    return restore(followed, pcall(...))
+    local was_cheap = is_cheap
+    is_cheap = true
+    return restore(was_cheap, pcall(...))
   end
 end
 
@@ -143,9 +171,8 @@ function internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_exte
   used, allowed, extends, stopped = 0, steps_max, may_extend, nil
   plan(seconds_max, internal.long_s)
   limit_memory(memory_max)
-  follows_memory = internal.keeps_library
-  every = follows_memory and interval_for_memory() or full_memory and OFTEN or SELDOM
-  sethook(check_limits, "", every)
+  every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much
+  watch()
 end
 
 function internal.finish() -- returns the reason for an abort, if any, and the steps used
@@ -180,7 +207,7 @@ local function watched(run) -- hooks are per coroutine, so each must install its
     return run
   end
   return function(...)
-    sethook(check_limits, "", every)
+    watch()
     return run(...)
   end
 end

@@ -14,7 +14,10 @@ from typing import Final
 from kvstore.lua.engine import Engine
 
 INSTANCES_BYTES_MAX: Final = 256 * 2**20
-"""Maximum memory in bytes of all instances between calls, with their interpreters and their garbage."""
+"""Maximum memory in bytes of all instances between calls, with their garbage, beyond `OWN_BYTES` for each."""
+
+OWN_BYTES: Final = 1_000_000
+"""The memory that each instance has for itself, including its interpreter. One that needs no more is never evicted."""
 
 
 class LibraryInstances:
@@ -25,6 +28,7 @@ class LibraryInstances:
         self._engines: Final[dict[str, Engine]] = {}
         self._sizes: Final[dict[str, int]] = {}
         self.bytes = 0
+        """The memory that counts towards `INSTANCES_BYTES_MAX`."""
 
     def engine(self, digest: str, version: str) -> Engine:
         """Return the engine of a library's instance, which is created on first use."""
@@ -34,13 +38,17 @@ class LibraryInstances:
 
     def measure(self, digest: str) -> None:
         """Note an instance's size after a call, and evict the largest instances while all together are too large."""
-        size = self._engines[digest].memory_bytes
+        size = max(self._engines[digest].memory_bytes - OWN_BYTES, 0)
         self.bytes += size - self._sizes.get(digest, 0)
         self._sizes[digest] = size
         while self.bytes > INSTANCES_BYTES_MAX:
             largest = max(self._sizes, key=self._sizes.__getitem__)
-            self._on_eviction(largest, self._sizes[largest])
-            self.discard((largest,))
+            self.evict(largest, self._sizes[largest] + OWN_BYTES)
+
+    def evict(self, digest: str, size: int) -> None:
+        """Discard an instance of `size` bytes for lack of memory, and report that."""
+        self._on_eviction(digest, size)
+        self.discard((digest,))
 
     def discard(self, digests: Iterable[str]) -> None:
         """Discard the instances of these libraries, if they have any."""

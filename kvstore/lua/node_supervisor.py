@@ -70,6 +70,7 @@ class NodeSupervisor(Supervisor):
         self._long: list[ScriptRun] = []
         """The latest long call, if any."""
         self._postpones = self._is_untried = False
+        self._evicted: tuple[tuple[str, int], ...] = ()
         self._slow: Final[deque[Hashable]] = deque(maxlen=_SLOW_SCRIPTS_MAX)
         """The scripts, each with a first key, whose previous call took `SHARED_BATCH_S` or more."""
 
@@ -84,7 +85,7 @@ class NodeSupervisor(Supervisor):
             address = self._address_of(*caller.origin) if caller else None  # now, before the client times out
             self._running = ScriptRun(call, at, address, throttle if short else None, is_abandoned)
         self._postpones = short is None and call.follows_pops
-        self._is_untried = False
+        self._is_untried, self._evicted = False, ()
         if self._postpones:
             is_slow = self._slow and key_of(call) in self._slow
             self._is_untried = bool(is_slow and call.function)
@@ -107,7 +108,8 @@ class NodeSupervisor(Supervisor):
                 self._slow.append(key_of(run.call))
             if is_long := is_long or run.seconds >= LONG_S:  # clients count elapsed time
                 self._long = [run]
-        if (is_timed_out or is_long) and self._record is not None:
+        is_recorded = is_timed_out or is_long or bool(self._evicted)
+        if is_recorded and self._record is not None:
             error = error if is_timed_out else ""
             timed = ScriptTimed(
                 number=self._number,
@@ -115,9 +117,10 @@ class NodeSupervisor(Supervisor):
                 error=error,
                 is_postponed=is_postponed,
                 is_untried=self._is_untried,
+                evicted=self._evicted,
             )
             self._record("scripts", "end", timed)
-        return is_timed_out or is_long
+        return is_recorded
 
     def end_request(self, cause: Cause | None, /) -> None:
         """Charge and report the request's calls. If it has failed as a whole, its longest call is charged for all."""
@@ -141,7 +144,8 @@ class NodeSupervisor(Supervisor):
         self.end_request(Cause.CLIENT_LEFT)
 
     def note_eviction(self, digest: str, size: int, /) -> None:
-        """Report that a library has lost its variables."""
+        """Report that a library has lost its variables, and keep that for the call's record."""
+        self._evicted += ((digest, size),)
         self._report_eviction(digest, size)
 
     def _note_abort(self, run: ScriptRun, cause: Cause) -> None:

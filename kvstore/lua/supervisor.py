@@ -76,7 +76,7 @@ class ScriptCall(Struct, frozen=True):
 
 
 class ScriptTimed(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The trail's record of the process's `number`th script call, if that was long, or was stopped for lack of time."""
+    """The trail's record of the process's `number`th script call, if it was long, ran out of time, or evicted."""
 
     number: int
     commands: int
@@ -86,6 +86,8 @@ class ScriptTimed(Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_postponed: bool = False
     is_untried: bool = False
     """True if it is a function that was postponed before it began, so that its library has kept its variables."""
+    evicted: tuple[tuple[str, int], ...] = ()
+    """The digests and sizes of the libraries that lost their variables after it, for lack of memory."""
 
 
 class CommandWatch(Protocol):
@@ -114,6 +116,8 @@ class Allowance(Struct, frozen=True, kw_only=True):
     """True if a call that reaches them gets no error, but starts again in the next batch."""
     is_untried: bool = False
     """True if the call is a function's, and is postponed before it begins."""
+    evicted: tuple[tuple[str, int], ...] | None = None
+    """In a replay, the recorded evictions after the call. Sizes depend on the garbage collector, so they may differ."""
     watch: CommandWatch | None = None
 
 
@@ -152,7 +156,7 @@ class ReplayedSupervisor(Supervisor):
         """Return the allowance that reproduces the next call."""
         self._number += 1
         if (timed := self._recorded.get(self._number)) is None:
-            return Allowance()
+            return Allowance(evicted=())
         commands_max = timed.commands if timed.error else math.inf
         return Allowance(
             seconds_max=_REPLAY_S,
@@ -160,6 +164,7 @@ class ReplayedSupervisor(Supervisor):
             error=timed.error,
             postpones=timed.is_postponed,
             is_untried=timed.is_untried,
+            evicted=timed.evicted,
         )
 
     def end(self, _commands: int, _error: str, /, **_: object) -> bool:

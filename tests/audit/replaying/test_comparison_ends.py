@@ -124,13 +124,6 @@ def test_replay_blames_no_actor_for_a_recorded_failure_that_names_no_delivery(tr
     ("name", "sentence"),
     [
         ("trail.shed", "records are missing from {} on: the replica dropped them under load"),
-        (
-            "library.evicted",
-            (
-                "the function call at {} cannot be checked: a library lost its variables there for lack of memory, "
-                "which a replay may measure differently"
-            ),
-        ),
         ("trail.unwritable", "the record at {} could not be written"),
     ],
 )

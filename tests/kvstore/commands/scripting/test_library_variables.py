@@ -6,8 +6,9 @@ import pytest
 
 from kvstore.lua import instances
 from kvstore.lua.instances import LibraryInstances
-from kvstore.lua.runner import ScriptRunner
-from kvstore.lua.supervisor import Allowance, ReplayedSupervisor, ScriptTimed, Supervisor
+from kvstore.lua.node_supervisor import NodeSupervisor
+from kvstore.lua.runner import RequestScripts, ScriptRunner
+from kvstore.lua.supervisor import ReplayedSupervisor, ScriptTimed, Supervisor
 from messages.entry import Entry
 from messages.kvstore.call import Transaction
 from tests.kvstore.commands.scripting.function_store import Store, library
@@ -104,20 +105,63 @@ def test_largest_library_is_evicted_at_the_memory_bound(monkeypatch) -> None:
         sizes.append(int(store("FCALL", "g", "0")[1:]))
         assert count(store) == number
         assert libraries.bytes <= 5_000_000
-    assert 20 < max(sizes) < 50
+    assert 20 < max(sizes) < 60
     assert sizes[1:].count(1) == len(evicted) > 0
     store("FUNCTION", "FLUSH")
     assert libraries.bytes == 0
 
 
-def test_limits_are_checked_more_often_while_a_library_holds_much_memory() -> None:
-    class FewSteps(Supervisor):
-        def begin(self, call, _left_s, /) -> Allowance:
-            return Allowance(steps_max=100 if call.arguments else None)
+def test_small_libraries_are_never_evicted(monkeypatch) -> None:
+    monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 100_000)
+    store = counter()
+    for name in "abcde":
+        store.load(COUNT, "local n = 0", name=name, function=f"{name}_")
+    for number in (1, 2):
+        assert {store("FCALL", f"{name}_", "0") for name in "abcde"} == {f":{number}\r\n"}
 
-    store = Store(ScriptRunner(None, FewSteps()))
+
+@pytest.mark.parametrize("replayed_max", [0, 10**9])
+def test_replay_evicts_where_the_trail_says_whatever_it_measures(monkeypatch, replayed_max: int) -> None:
+    def sizes(supervisor: Supervisor, bytes_max: int) -> list[int]:
+        monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", bytes_max)
+        store = Store(ScriptRunner(None, supervisor, LibraryInstances(supervisor.note_eviction)))
+        store.load("cache[#cache + 1] = ('x'):rep(3e5) .. #cache return #cache", "local cache = {}")
+        return [count(store) for _ in range(20)]
+
+    recorded, replayed = [], []
+    ports = {"clock": float, "report": lambda _: None, "address_of": lambda *_: None}
+    real = sizes(NodeSupervisor(5000, extends=False, record=lambda *call: recorded.append(call), **ports), 1_000_000)
+    assert 1 < real.count(1) < 10
+    replay = ReplayedSupervisor([timed for *_, timed in recorded], lambda *call: replayed.append(call))
+    assert (sizes(replay, replayed_max), replayed) == (real, recorded)
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "for i = 1, 1e5 do end",
+        "for i = 1, 300 do cjson.encode({i}) cmsgpack.pack({i}) end",
+        "local t = {} for i = 1, 300 do t[i] = i end for i = 1, 9 do cjson.encode(t) for j = 1, 777 do end end",
+        "local f = coroutine.wrap(function() while 1 do coroutine.yield() end end) for i = 1, 3000 do f() end",
+    ],
+)
+def test_work_of_a_call_does_not_depend_on_its_librarys_memory(code: str) -> None:
+    def work(size: str) -> int:
+        store = Store()
+        store.load(f"if args[1] then text = ('x'):rep(args[1]) else {code} end return 0", "local text")
+        count(store, size)
+        count(store)
+        return store.batch.work
+
+    assert len({work(size) for size in ("1", "5000000", "13000000")}) == 1
+
+
+def test_time_is_checked_more_often_while_a_library_holds_much_memory(monkeypatch) -> None:
+    store = Store(ScriptRunner(5000))
     store.load("for i = 1, 400 do end return #text", "local text = ('x'):rep(2e7)")
     store.load("for i = 1, 400 do end return 0", name="small", function="g")
     assert count(store) == 20_000_000
-    assert store("FCALL", "g", "0", "limited") == ":0\r\n"
-    assert "exceeded" in store("FCALL", "f", "0", "limited")
+    assert store("FCALL", "g", "0") == ":0\r\n"
+    monkeypatch.setattr(RequestScripts, "_time_left", lambda _: 1e-9)
+    assert store("FCALL", "g", "0") == ":0\r\n"
+    assert "exceeded" in store("FCALL", "f", "0")
