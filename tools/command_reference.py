@@ -171,9 +171,9 @@ DIFFERENCES: Final = {
         "Functions have the same limits as scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
         "A function library keeps its variables between calls, but only in the leader's memory. So keep IDs and "
         "counters that must not repeat in keys, as with `INCR`. The variables begin anew, as when Redis restarts, "
-        "after a failover, in and after a call that is retried because of one, and after a call that is aborted or "
-        "rolled back. A rollback can be invisible: a membership change, or a slow call that delays other clients' "
-        "pops, can make the leader undo a call and run it again.",
+        "after a failover, in and after a call that is retried because its node was lost, and after a call that is "
+        "aborted or rolled back. A rollback can be invisible: a membership change, or a slow call that delays other "
+        "clients' pops, can make the leader undo a call and run it again.",
         "Each library that has been called takes at least 350 kB, and has 1 MB for itself. Libraries that need more "
         "share a [memory limit](#limits). If they exceed it, the largest one loses its variables, and the leader logs "
         "`library.evicted`.",
