@@ -16,7 +16,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90 # three times the usual duration, so that only a hang reaches it
+    timeout-minutes: 90 # a slow machine needs an hour
     steps:
       - uses: actions/checkout@v5
         with:
