@@ -151,6 +151,8 @@ replies  Replies to clients agree with the committed log
     clients get what they are owed
 liveness  The cluster converges and then stays stable
     settles, and stays quiet
+keeps-variables  A library's variables have seen every call since they began anew
+    a library's variables have seen every call since they began anew (docs/commands.md)
 """
 """For each rule: a line with its ID and title, and an indented line with its original string."""
 
