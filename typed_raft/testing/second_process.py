@@ -8,11 +8,10 @@ from collections.abc import Callable
 from datetime import UTC, date, datetime
 from typing import Final
 
-from msgspec import json
-
 from actors.machines.errors import MachineError
 from actors.machines.machine import machine_from
 from audit.rules.model.single_copy import Evidence, contradiction
+from util.typed_json import decode_json
 
 _AHEAD_S: Final = 3_800 * 86_400 + 27_431
 """Over ten years, so that the month, the weekday and the time of day differ too."""
@@ -50,7 +49,7 @@ def _main() -> str | None:
     except MachineError as error:
         return str(error)
     assert machine is not None, "RAFT_MACHINE is not set"
-    return contradiction(machine, json.decode(sys.stdin.buffer.read(), type=Evidence))
+    return contradiction(machine, decode_json(sys.stdin.buffer.read(), Evidence))
 
 
 if __name__ == "__main__":
