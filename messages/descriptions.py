@@ -23,7 +23,7 @@ _REPLY_ENVELOPE: Final = _ENVELOPE | {"index", "clock", "crc"}
 
 
 class Outcome(NamedTuple):
-    """What became of a request. `refused` is a machine's ValueError, and `error` any other exception."""
+    """The outcome of a request. `refused` is a machine's ValueError, and `error` any other exception."""
 
     kind: OutcomeKind
     detail: str = ""

@@ -18,7 +18,7 @@ from util.installation import load_module
 
 
 class Start(TypedDict):
-    """What a real start would be given, or would inherit."""
+    """The arguments, environment and process attributes that a real start would have."""
 
     arguments: list[str]
     environment: dict[str, str]

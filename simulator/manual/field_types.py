@@ -1,4 +1,4 @@
-"""What the text that a person types means in a field of a machine's request, by the type of that field."""
+"""The parsing of a typed-in value for a field of a machine's request, by the type of that field."""
 
 import math
 from base64 import b64decode, b64encode

@@ -27,7 +27,7 @@ class RequestCounts:
 
 @dataclass(frozen=True)
 class Exploration:
-    """What `explore` has executed. Print it to see whether your generator reaches each request."""
+    """The counts of the requests that `explore` ran. Print them to see whether your generator reaches each one."""
 
     requests: dict[str, RequestCounts]
     """The counts of each request of the machine, by the name of its class."""
