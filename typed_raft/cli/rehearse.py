@@ -22,7 +22,10 @@ from typed_raft.cli.export import open_source
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import announce_scratch
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.rehearsal import Rehearsal, StoredObject
+from typed_raft.objects.rehearsal.effects import Effect, Kind
+from typed_raft.objects.rehearsal.refusals import Reason
+from typed_raft.objects.rehearsal.stored import StoredObject
+from typed_raft.objects.rehearsal.trial import SLOW_S, Rehearsal
 from typed_raft.objects.worker.process import describe_import_error, load_as_worker
 from typed_raft.objects.worker.sources import Sources
 from util.arguments import ArgumentParser
@@ -30,6 +33,19 @@ from util.exit_codes import exit_code_of
 from util.wording import counted
 
 _VALUES_PER_UPDATE: Final = 100
+
+_EFFECTS: Final = {
+    Kind.CONVERTED: ("~", "converted"),
+    Kind.DROPPED: ("-", "dropped"),
+    Kind.FILLED: ("+", "filled with the default"),
+    Kind.HIDDEN: ("?", "stored but no longer declared"),
+    Kind.RENAMED: (">", "renamed to {}"),
+    Kind.MOVED: (">", "moved to a Map"),
+    Kind.INVALID: ("!", "violating a constraint ({})"),
+    Kind.SLOW: ("!", f"taking {SLOW_S * 1000:.0f} ms or more to convert"),
+}
+"""The sign and the words of each kind of line in the plan."""
+_REASONS: Final = {Reason.READ: "", Reason.REPLACE: " cannot be replaced", Reason.DEFAULT: " would not be converted"}
 
 
 class _Exported(StoredObject):
@@ -69,7 +85,7 @@ def _objects_in(export: Export) -> Iterator[tuple[str, StoredObject]]:
 
 
 def main(arguments: list[str]) -> int:
-    """Run `rehearse`. Exit code 0 if the classes can read everything, 1 if not, and 2 if the check has failed."""
+    """Run `rehearse`. Exit code 0 if the classes can use everything, 1 if not, and 2 if the check has failed."""
     parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
     parsed.until = None
     if hasattr(os, "nice"):
@@ -80,8 +96,14 @@ def main(arguments: list[str]) -> int:
             rehearsal, moment = _rehearse(parsed)
         if not rehearsal.objects:
             raise ObjectError(f"Nothing was tried: {parsed.address} has no objects, up to entry {moment}.")
+        if effects := rehearsal.effects:
+            lines = (line for each in effects for line in _lines_of(each, with_values=parsed.examples))
+            sys.stdout.write("Plan:\n" + "".join(f"  {line}\n" for line in lines) + "\n")
+        elif not rehearsal.refusals:
+            sys.stdout.write("Plan: no stored value changes.\n")
         for each in rehearsal.refusals:
-            sys.stdout.write(f"{each.place}: {counted(each.count, each.unit)}, for example in {each.key}\n")
+            what = counted(each.count, each.unit) + _REASONS[each.reason]
+            sys.stdout.write(f"{each.place}: {what}, for example in {each.key}\n")
             sys.stdout.write("".join(f"  {line}\n" for line in each.example.splitlines()) + "\n")
         read = f"{counted(rehearsal.values, 'value')} and {counted(rehearsal.timers, 'pending timer')}"
         verdict = counted(len(rehearsal.refusals), "refusal") if rehearsal.refusals else "no refusals"
@@ -89,6 +111,15 @@ def main(arguments: list[str]) -> int:
         return int(bool(rehearsal.refusals))
 
     return exit_code_of(do, ClusterError, BackupError, ObjectError)
+
+
+def _lines_of(effect: Effect, *, with_values: bool) -> Iterator[str]:
+    sign, words = _EFFECTS[effect.kind]
+    where = effect.key if effect.entry is None else f"{effect.key}, key {effect.entry:.100}"
+    yield f"{sign} {effect.place}: {counted(effect.count, 'value')} {words.format(effect.detail)}, for example in {where}"
+    if with_values and (effect.before or effect.after):
+        yield f"    before: {effect.before or '(no value)'}"
+        yield f"    after:  {effect.after or '(no value)'}"
 
 
 def _rehearse(parsed: argparse.Namespace) -> tuple[Rehearsal, str]:
@@ -113,10 +144,12 @@ def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft rehearse",
         description="Try a deployment of changed classes: read every stored value and pending timer of the replicated "
-        "objects as the new code would, and list what it would refuse. Nothing is written, and clients are served "
-        "meanwhile. The data is read like a backup, and sorted in a temporary file under $TMPDIR.",
+        "objects as the new code would, and try to replace each value. Print a plan of the values that will be "
+        "converted, dropped or filled with a default, and list what would be refused. Nothing is written, and clients "
+        "are served meanwhile. The data is read like a backup, and sorted in a temporary file under $TMPDIR.",
         epilog=f"Migrations and hooks run in this process, but no method does. {S3_HELP} Exit code: 1 if something "
-        "would be refused, or if the new code lacks a stored class; 2 if the check failed or found no objects.",
+        "would be refused, if the new code lacks a stored class, or if a Convert would skip records that lack its "
+        "field; 2 if the check failed or found no objects. The plan does not affect the exit code.",
     )
     parser.add_argument(
         "address",
@@ -125,6 +158,9 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--objects", metavar="MODULE,...", required=True, help="the new code, as for 'typed-raft start --objects'"
+    )
+    parser.add_argument(
+        "--examples", action="store_true", help="show each example's value before and after, with secrets masked"
     )
     add_access(parser)
     return parser

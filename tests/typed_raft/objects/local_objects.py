@@ -4,7 +4,7 @@ import json
 from dataclasses import replace
 
 from typed_raft import Map, Replicated, command
-from typed_raft.objects.rehearsal import Rehearsal
+from typed_raft.objects.rehearsal.trial import Rehearsal
 
 
 def holder_of(annotation, kind=Map, key=int):
@@ -84,7 +84,16 @@ class _Stored:
         return iter(self._hashes.get(field, {}).items())
 
 
-def rehearsed(shop):
-    """Return the refusals that `typed-raft rehearse` finds for the class and the data of a local object."""
+def rehearsal_of(shop):
+    """Do what `typed-raft rehearse` does, with the class and the data of a local object."""
     (rehearsal := Rehearsal({"Any": type(shop)})).read("object:Any:local", _Stored(shop))
-    return rehearsal.refusals
+    return rehearsal
+
+
+def rehearsed(shop):
+    return rehearsal_of(shop).refusals
+
+
+def planned(shop):
+    """Return the counts of a rehearsal's plan, by path and kind."""
+    return {(each.place.partition(".")[2], each.kind): each.count for each in rehearsal_of(shop).effects}

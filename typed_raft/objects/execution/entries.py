@@ -188,13 +188,21 @@ class Entries:
         if codec.traits.records and (entry.must_save or not self._is_query):
             self._collect_unknown(entry, loaded)
 
-    def rehearse(self, placement: Placement, name: str, text: str | None) -> None:
-        """Raise what a command would that only reads one stored entry, and its key. The call ends with that."""
+    def rehearse(self, placement: Placement, name: str, text: str | None) -> Entry:
+        """Read one stored entry and its key, as a command would that uses no other."""
         if (keys := placement.field.keys) is not None:
             keys.key_of(name)
         hash_ = self.plain if keys is None else self._hash(placement.slot)
         self.entries[hash_.field][name] = entry = Entry(placement, name, text)
         self.value_of(entry)
+        return entry
+
+    def rehearse_replacement(self, entry: Entry, value: object) -> None:
+        """Raise what that command would if it had assigned a value. The call ends with that."""
+        if self._unknown and entry.loaded is not None:  # an earlier `writes` has noted the fields as kept
+            self._unknown = None
+            self._collect_unknown(entry, entry.loaded)
+        self.assign(entry, value)
         self.writes()
 
     def save_if_outdated(self, entry: Entry) -> bool:

@@ -1,0 +1,227 @@
+"""The trial of each field, value and pending timer of the stored objects."""
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+from typing import Final
+
+import msgspec
+
+from protocol.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, MethodCall
+from protocol.timers import FAILED, decode_timer
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.execution.entries import Entry
+from typed_raft.objects.execution.hashes import HashWithBacklog
+from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index
+from typed_raft.objects.execution.state import State
+from typed_raft.objects.rehearsal.effects import ABSENT, Effect, Effects, Finding, Kind
+from typed_raft.objects.rehearsal.findings import changes_in, violations_in
+from typed_raft.objects.rehearsal.refusals import Reason, Refusal, Refusals
+from typed_raft.objects.rehearsal.stored import Calls, StoredObject
+from typed_raft.objects.replicated import Replicated, schema_of
+from typed_raft.objects.timers import predict
+from typed_raft.objects.values.codec import Codec
+from typed_raft.objects.values.defaults import default_of
+from typed_raft.objects.values.json_types import EACH, JsonType, Record
+from typed_raft.objects.values.records import class_defaults
+from typed_raft.objects.values.search import Visit, plan_visit
+from typed_raft.objects.values.unknown import Json
+from typed_raft.objects.versions.changes import Change
+from typed_raft.objects.versions.schema import Schema
+from typed_raft.objects.versions.schema_record import Move, Placement, split_stamp
+from typed_raft.objects.versions.stored_values import convert, load_entries
+from util.latin1 import to_text
+
+SLOW_S: Final = 0.1
+"""The time from which the conversion of one value is slow. A method that takes as long appears in the slow log."""
+
+
+class Rehearsal:
+    """The trial of some classes, by their stored names. `on_value` is called for each value and timer."""
+
+    def __init__(self, classes: Mapping[str, type[Replicated]], on_value: Callable[[], None] = lambda: None) -> None:
+        self.objects = self.values = self.timers = 0
+        self.on_value: Final = on_value
+        self._classes: Final = classes
+        self._effects: Final = Effects()
+        self._refusals: Final = Refusals()
+
+    @property
+    def effects(self) -> list[Effect]:
+        """The plan so far, by its places. It lacks the values that cannot be read."""
+        return list(self._effects)
+
+    @property
+    def refusals(self) -> list[Refusal]:
+        """The refusals so far, by their places."""
+        return list(self._refusals)
+
+    def read(self, key: str, stored: StoredObject) -> None:
+        """Try all data of the object with the Latin-1 key `object:CLASS:NAME`."""
+        self.objects += 1
+        class_name, _, name = key.removeprefix(KEY_PREFIX).partition(":")
+        if (cls := self._classes.get(label := to_text(class_name))) is None:
+            advice = f"If it was renamed, add stored_as={label!r} to the class statement. Otherwise add it to --objects"
+            text = f"The new code has no class {label}. {advice}, or delete its objects."
+            self._refusals.add(Refusal(label, "object", Reason.READ, to_text(key), text))
+            return
+        calls = Calls(schema := schema_of(cls), MethodCall(class_name, "", "", False, name), stored)
+        with schema.room:
+            _Trial(self, schema, key, calls).run()
+
+
+class _Trial:
+    """The trial of one object."""
+
+    def __init__(self, rehearsal: Rehearsal, schema: Schema, key: str, calls: Calls) -> None:
+        self._rehearsal, self._schema, self._key, self._calls = rehearsal, schema, key, calls
+        self._stored: Final = calls.stored
+
+    def run(self) -> None:
+        state = self._calls.state()
+        with suppress(ObjectError):  # each field has the same error
+            for move in state.plan.moves:
+                self._note_move(move)
+        for field in self._schema.fields:
+            try:
+                self._try_field(state, state.placement(field))
+            except ObjectError as error:
+                self._refuse(field, "object", Reason.READ, error)
+        for timer, score in self._stored.entries(DUE):
+            if float(score) != float(FAILED):
+                self._rehearsal.timers += 1
+                self._rehearsal.on_value()
+                method, text, cause = predict(
+                    self._calls.state(), decode_timer(self._stored.get(TIMERS, timer)), decodes=True
+                )
+                if text:
+                    self._refuse(method, "timer", Reason.READ, cause, text)
+
+    def _note(self, entry: str | None, found: Iterable[Finding]) -> None:
+        for each in found:
+            self._rehearsal._effects.add(self._schema.label, self._key, entry, each)
+
+    def _refuse(self, path: str, unit: str, reason: Reason, error: Exception | None, text: str = "") -> None:
+        first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text or str(error))
+        self._rehearsal._refusals.add(first, error)
+
+    def _note_move(self, move: Move) -> None:
+        """Count the values of a field of the class that is renamed, removed or no longer declared."""
+        entry, text = next(self._stored.entries(move.slot), (None, None)) if move.is_map else (None, None)
+        count = (move.is_map and self._stored.count(move.slot)) or 0
+        if (plain := self._stored.get(PLAIN_FIELDS, move.slot)) is not None:
+            backlog = _parsed(plain) if move.is_map else None
+            count, text = count + (len(backlog) if isinstance(backlog, dict) else 1), text or plain
+        if text is not None and move.new_name not in {"", move.name}:
+            self._note(entry, [Finding(move.name, Kind.RENAMED, detail=move.new_name, count=count)])
+        if text is not None and not move.is_declared:
+            kind = Kind.HIDDEN if move.new_name else Kind.DROPPED
+            self._note(entry, [Finding(move.new_name or move.name, kind, _parsed(text), count=count)])
+
+    def _try_field(self, state: State, placement: Placement) -> None:
+        for name, text in self._entries(state, placement):
+            self._rehearsal.values += text is not None
+            self._rehearsal.on_value()
+            self._try_value(placement, name, text)
+        count = state.hash_of(placement).count() if placement.field.is_sorted else 0
+        if count > SORTED_MAX and self._stored.count(placement.slot + ORDER_SUFFIX) != count:
+            raise incomplete_index(f"{placement.field.label} of {state.name!r}")
+
+    def _entries(self, state: State, placement: Placement) -> Iterator[tuple[str, str | None]]:
+        """Yield the name and the text of each value of a field. Raises ObjectError."""
+        if placement.field.keys is None:
+            yield placement.slot, state.plain.get(placement.slot)
+            return
+        stopwatch = _Stopwatch()
+        (hash_ := state.hash_of(placement)).count()
+        if isinstance(hash_, HashWithBacklog) and (text := state.plain.get(placement.slot)) is not None:
+            self._note(None, _changes_of_dict(placement, text, stopwatch))
+            for name in hash_.unmoved():
+                self._note(name, [Finding(placement.field.name, Kind.MOVED)])
+                yield name, hash_.get(name)
+        yield from self._stored.entries(placement.slot)
+
+    def _try_value(self, placement: Placement, name: str, text: str | None) -> None:
+        field, state, stopwatch = placement.field, self._calls.state(), _Stopwatch()
+        key = None if field.keys is None else name
+        try:
+            entry = state.rehearse(placement, name, text)
+            stopwatch.stop()
+            state.writes()
+        except (ObjectError, TypeError) as error:
+            self._refuse(field.name, "value", Reason.READ, error)
+            return
+        assert (loaded := entry.loaded) is not None
+        if text is None:
+            self._note(None, [Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))])
+        else:
+            stamp, original = split_stamp(text.encode("latin-1"))
+            if (changes := placement.reading(stamp).changes) or original != loaded.known:
+                self._note(key, changes_in(field, key, changes, (original, loaded.stored, loaded.known)))
+            if stopwatch.is_slow(changes, original, key):
+                self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
+        if entry.codec.has_constraints:
+            self._note(key, violations_in(field, entry.codec, loaded.known))
+        try:
+            state.rehearse_replacement(entry, _copy_of(entry))
+        except (ObjectError, TypeError) as error:
+            self._refuse(field.name, "value", Reason.REPLACE, error)
+
+
+class _Stopwatch:
+    """The time of one reading."""
+
+    def __init__(self) -> None:
+        self._began_s, self._ended_s = time.perf_counter(), 0.0
+
+    def stop(self) -> None:
+        self._ended_s = time.perf_counter()
+
+    def is_slow(self, changes: Sequence[Change], original: bytes, key: str | None) -> bool:
+        """Return True if the changes alone are slow too. The reading may have waited for the CPU, or for an import."""
+        if not changes or self._ended_s - self._began_s < SLOW_S:
+            return False
+        began_s = time.perf_counter()
+        with suppress(ObjectError):
+            convert(changes, original, key)
+        return time.perf_counter() - began_s >= SLOW_S
+
+
+def _changes_of_dict(placement: Placement, text: str, stopwatch: _Stopwatch) -> Iterator[Finding]:
+    """Yield the effects of the migrations that a dict gets as a whole, before its entries move to a Map."""
+    stopwatch.stop()
+    stamp, original = split_stamp(text.encode("latin-1"))
+    new_stamp, entries = load_entries(placement, text)
+    if new_stamp != stamp:
+        changes = [each for each in placement.reading(stamp).changes if each.number <= int(new_stamp)]
+        yield from changes_in(placement.field, None, changes, (original, after := msgspec.json.encode(entries), after))
+        if stopwatch.is_slow(changes, original, None):
+            yield Finding(placement.field.name, Kind.SLOW)
+
+
+def _parsed(text: str) -> Json:
+    with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # no class reads this value any more
+        return msgspec.json.decode(split_stamp(text.encode("latin-1"))[1])
+    return ABSENT
+
+
+def _copy_of(entry: Entry) -> object:
+    """Return an equal value of new records, as their constructors or `replace` make them."""
+    assert entry.loaded is not None
+    copy = entry.codec.decode(entry.loaded.known)
+    if (set_defaults := _default_setter(entry.codec)) is not None:
+        set_defaults(copy)
+    return copy
+
+
+@cache
+def _default_setter(codec: Codec) -> Visit | None:
+    """Plan the setting of the defaults that only a constructor sets, because they cannot be stored."""
+
+    def action_for(of: JsonType) -> Visit | None:
+        defaults = class_defaults(of.cls) if isinstance(of, Record) else {}
+        wrong = {n: it for n, it in defaults.items() if isinstance(of, Record) and default_of(of, n) is None}
+        return (lambda record: len([vars(record).setdefault(*each) for each in wrong.items()])) if wrong else None
+
+    return plan_visit(codec.type, action_for)
