@@ -84,9 +84,20 @@ def test_each_refusal_is_listed_once_until_its_advice_is_followed_and_nothing_is
     ]
     for advice in "a new name needs a Rename", "no price in free", "add stored_as='Till'":
         assert advice in found.stdout
-    fixed = run("rehearse", tmp_path / "backup.db", "--objects", tmp_path / "advised.py")
+    assert ("Café.items.*.price: 298 values converted" in found.stdout, "before:" in found.stdout) == (True, False)
+    fixed = run("rehearse", tmp_path / "backup.db", "--objects", tmp_path / "advised.py", "--examples")
     assert fixed.returncode == 0, fixed.stdout + fixed.stderr
-    assert re.fullmatch(r"Read 307 values and 2 pending timers of 3 objects, .*: no refusals\.\n", fixed.stdout)
+    *plan, _, summary = fixed.stdout.splitlines()
+    assert re.fullmatch(r"Read 307 values and 2 pending timers of 3 objects, .*: no refusals\.", summary)
+    assert plan == [
+        "Plan:",
+        "  ~ Café.items.*.price: 302 values converted, for example in object:Café:a, key é0",
+        '      before: "free"',
+        "      after:  0",
+        "  > Café.stock: 4 values moved to a Map, for example in object:Café:a, key é",
+    ]
+    same = run("rehearse", tmp_path / "backup.db", "--objects", tmp_path / "old.py")
+    assert (same.returncode, same.stdout.splitlines()[0]) == (0, "Plan: no stored value changes.")
 
 
 def test_code_that_cannot_be_imported_is_a_failure_of_the_check(tmp_path):

@@ -79,13 +79,12 @@ class _Trial:
         self._stored: Final = calls.stored
 
     def run(self) -> None:
-        state = self._calls.state()
         with suppress(ObjectError):  # each field has the same error
-            for move in state.plan.moves:
+            for move in self._calls.state().plan.moves:
                 self._note_move(move)
         for field in self._schema.fields:
             try:
-                self._try_field(state, state.placement(field))
+                self._try_field(field)
             except ObjectError as error:
                 self._refuse(field, "object", Reason.READ, error)
         for timer, score in self._stored.entries(DUE):
@@ -119,7 +118,8 @@ class _Trial:
             kind = Kind.HIDDEN if move.new_name else Kind.DROPPED
             self._note(entry, [Finding(move.new_name or move.name, kind, _parsed(text), count=count)])
 
-    def _try_field(self, state: State, placement: Placement) -> None:
+    def _try_field(self, field: str) -> None:
+        placement = (state := self._calls.state()).placement(field)
         for name, text in self._entries(state, placement):
             self._rehearsal.values += text is not None
             self._rehearsal.on_value()
@@ -161,11 +161,11 @@ class _Trial:
                 self._note(key, changes_in(field, key, changes, (original, loaded.stored, loaded.known)))
             if stopwatch.is_slow(changes, original, key):
                 self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
-        if entry.codec.has_constraints:
-            self._note(key, violations_in(field, entry.codec, loaded.known))
         try:
+            if entry.codec.has_constraints:
+                self._note(key, violations_in(field, entry.codec, loaded.known))
             state.rehearse_replacement(entry, _copy_of(entry))
-        except (ObjectError, TypeError) as error:
+        except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
             self._refuse(field.name, "value", Reason.REPLACE, error)
 
 
