@@ -115,8 +115,9 @@ def main(arguments: list[str]) -> int:
 
 def _lines_of(effect: Effect, *, with_values: bool) -> Iterator[str]:
     sign, words = _EFFECTS[effect.kind]
+    what = f"{counted(effect.count, 'value')} {words.format(effect.detail)}"
     where = effect.key if effect.entry is None else f"{effect.key}, key {effect.entry:.100}"
-    yield f"{sign} {effect.place}: {counted(effect.count, 'value')} {words.format(effect.detail)}, for example in {where}"
+    yield f"{sign} {effect.place}: {what}, for example in {where}"
     if with_values and (effect.before or effect.after):
         yield f"    before: {effect.before or '(no value)'}"
         yield f"    after:  {effect.after or '(no value)'}"

@@ -119,7 +119,11 @@ def test_plan_shows_what_a_function_of_a_whole_record_forgets():
     old = holding(Order, Order(1, 5), Order(2, 0))
     lacking, defaulted = record(cents=int), record(total=int, fee=(int, 0))
     new = deployed(old, lacking, converting("rows.*", Order, lacking, lambda it: lacking(it.total)))
-    assert planned(new) == {("rows.*.cents", "converted"): 2, ("rows.*.fee", "dropped"): 2, ("rows.*.total", "dropped"): 2}
+    assert planned(new) == {
+        ("rows.*.cents", "converted"): 2,
+        ("rows.*.fee", "dropped"): 2,
+        ("rows.*.total", "dropped"): 2,
+    }
     new = deployed(old, defaulted, converting("rows.*", Order, defaulted, lambda it: defaulted(it.total)))
     assert (planned(new), examples(new)) == ({("rows.*.fee", "converted"): 1}, {"Shop.rows.*.fee": ("5", "0")})
 

@@ -52,7 +52,9 @@ class Comparison:
         graph = self._graph
         if "variant" in graph.shape[path]:
             path = graph.home_of(after, f"{path}.{graph.class_of(after, path)}")
-        if not graph.is_record(path) or before.get(TYPE_KEY, tag := after.get(TYPE_KEY)) != (tag or before.get(TYPE_KEY)):
+        if not graph.is_record(path) or before.get(TYPE_KEY, tag := after.get(TYPE_KEY)) != (
+            tag or before.get(TYPE_KEY)
+        ):
             return False
         for key in before | after:
             if (old := before.get(key, ABSENT)) != (new := after.get(key, ABSENT)) and key not in _MARKS:
@@ -66,7 +68,9 @@ class Comparison:
                 self.compare(f"{path}.{EACH}", before[old], between[middle], after[new])
         else:
             for key in before | after:
-                self.compare(f"{path}.{EACH}", before.get(key, ABSENT), between.get(key, ABSENT), after.get(key, ABSENT))
+                self.compare(
+                    f"{path}.{EACH}", before.get(key, ABSENT), between.get(key, ABSENT), after.get(key, ABSENT)
+                )
 
     def _compare_arrays(self, path: str, before: Json, between: Json, after: Json) -> bool:
         if "set" in self._graph.shape[path] or "any" in self._graph.shape[path]:  # the order may be arbitrary

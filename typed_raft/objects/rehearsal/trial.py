@@ -152,7 +152,8 @@ class _Trial:
         except (ObjectError, TypeError) as error:
             self._refuse(field.name, "value", Reason.READ, error)
             return
-        assert (loaded := entry.loaded) is not None
+        loaded = entry.loaded
+        assert loaded is not None
         if text is None:
             self._note(None, [Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))])
         else:
