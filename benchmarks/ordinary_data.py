@@ -100,7 +100,7 @@ def add_options(parser: Parser) -> None:
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     with Nodes(directory, size=2, checkout=options.checkout) as nodes:
         nodes.elections.end()  # they are counted instead, also across the restart
-        first_term, elections, data_mb, peak_mb = nodes.leader().info()["term"], 0, 0.0, 0.0
+        terms, data_mb, peak_mb = {nodes.leader().info()["term"]}, 0.0, 0.0
         steps: dict[str, Callable[[], None]] = {
             "fill": partial(fill, nodes, options.keys),
             "join": partial(join, nodes),
@@ -116,7 +116,8 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             began = time.monotonic()
             step()
             took_s, leader = time.monotonic() - began, nodes.leader()
-            data_mb, elections = leader.info("memory")["used_memory"] / 1e6, leader.info()["term"] - first_term
+            terms.add(leader.info()["term"])  # terms can jump, so several elections in one step count as one
+            data_mb, elections = leader.info("memory")["used_memory"] / 1e6, len(terms) - 1
             resident_mb = max(memory_mb(node.pid) for node in nodes.all)
             peak_mb = max(peak_mb, *(memory_mb(node.pid, "VmHWM") for node in nodes.all))
             print(f"{name:8}{took_s:8.1f}{data_mb:16,.0f}{resident_mb:13,.0f}{peak_mb:9,.0f}{elections:11}", flush=True)
@@ -126,5 +127,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
     print(
         f"The peak is {peak_mb:,.0f} MB; the sizing rule allows {limit_mb:,.0f} MB. The backup has {backup_mb:,.0f} MB."
     )
-    if elections or peak_mb > limit_mb:
+    if len(terms) > 1 or peak_mb > limit_mb:
         yield f"the targets are no election and {limit_mb:,.0f} MB"

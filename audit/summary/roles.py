@@ -60,6 +60,8 @@ class Roles:
 
     def __init__(self) -> None:
         self.campaigns: Final[list[Campaign]] = []
+        self._latest: Final[dict[tuple[str, int], Campaign]] = {}
+        """A replica's latest campaign for a term, in any incarnation. One that skips terms is listed under two."""
         self.leaderships: Final[list[Leadership]] = []
         self.turns: Final[dict[str, list[RoleChange]]] = {}
         self.terms: Final[dict[int, float]] = {}
@@ -122,6 +124,7 @@ class Roles:
         campaign = Campaign(node=name, term=term, began_at=turn.at, why=reason)
         self._campaign[name] = campaign
         self.campaigns.append(campaign)
+        self._latest[name.partition(".")[0], term] = campaign
         return campaign
 
     def _end(self, name: str, at: float, outcome: Outcome, reason: str) -> None:
@@ -134,9 +137,10 @@ class Roles:
         campaign = self._campaign.get(name)
         if campaign is not None and campaign.voted and campaign.outcome == "open":
             campaign.term = term
+            self._latest[name.partition(".")[0], term] = campaign
 
     def _answer(self, candidate: str, term: int, voter: str, refusal: object, at: float, *, is_vote: bool) -> None:
-        campaign = self._latest(candidate, term)
+        campaign = self._latest.get((candidate, term))
         if campaign is None:
             return
         if refusal is None:
@@ -144,8 +148,3 @@ class Roles:
             campaign.against.pop(voter, None)
         elif voter not in campaign.votes and (campaign.ended_at is None or at <= campaign.ended_at):
             campaign.against[voter] = str(refusal)
-
-    def _latest(self, candidate: str, term: int) -> Campaign | None:
-        """Return the latest campaign of `candidate` for `term`, in any of its incarnations."""
-        found = (each for each in reversed(self.campaigns) if each.node.partition(".")[0] == candidate)
-        return next((each for each in found if each.term == term), None)

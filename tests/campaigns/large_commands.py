@@ -172,7 +172,7 @@ def check(nodes: Nodes, groups: list[list[str]], size: int) -> Iterator[str]:
             yield from filter(None, threads.map(partial(_run_step, size=size), places, group))
             term_before, term = term, max(term, until(nodes.term, "no node replies", TIMEOUT_S))
             if term > term_before:
-                yield f"{term - term_before} elections"
+                yield f"an election: the term went from {term_before} to {term}"
             sys.stdout.flush()
     print(f"{2 * size:,} keys and collections of {size:,} in {time.monotonic() - began:.0f} s.")
     print(f"Bystanders: {describe_latencies(bystanders.latencies_s())}")

@@ -80,9 +80,14 @@ function entryBox(app, log, index, moment) {
   const state = index <= log.commit ? "committed" : "uncommitted";
   const title = `index ${index}, ${run ? `term ${run.term}` : "from a snapshot or before this page begins"}, ${state}`;
   const marks = `${index === log.commit ? " commit" : ""}${run?.position === moment.position ? " new" : ""}`;
-  const box = element("button", { type: "button", class: `entry ${state}${marks}`, title, tabindex: -1, onclick: () => run && goTo(app, run.position) }, run ? String(run.term) : "·");
+  const box = element("button", { type: "button", class: `entry ${state}${marks}`, title, tabindex: -1, onclick: () => run && goTo(app, run.position) }, run ? shortTerm(run.term) : "·");
   box.style.setProperty("--term", termColour(run?.term ?? 0));
   return box;
+}
+
+/** Return a term that fits into a box. The store skips terms, so a long one is shown by its last digits. */
+function shortTerm(term) {
+  return term < 1000 ? String(term) : `…${String(term).slice(-2)}`;
 }
 
 function handleLogs(app) {

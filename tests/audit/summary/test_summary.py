@@ -96,6 +96,19 @@ def test_audit_summary_counts_a_vote_granted_after_a_refusal(tmp_path: Path) -> 
     assert (campaign.pre_votes, campaign.against, campaign.outcome) == ({"0001", "0002"}, {}, "open")
 
 
+def test_audit_summary_counts_late_pre_votes_of_a_candidate_that_has_skipped_terms(tmp_path: Path) -> None:
+    first, second, third = replicas()
+    first.says(1, "role.changed", role="pre_candidate", previous="follower", term=3, reason="election timeout")
+    first.says(2, "role.changed", role="candidate", previous="pre_candidate", term=5004, reason="pre-vote won")
+    first.says(2, "term.advanced", term=5004, previous=3)
+    third.says(3, "pre_vote.answered", candidate="0001", proposed=4)
+    second.says(4, "vote.granted", candidate="0001", term=5004)
+    summary = written(tmp_path, first, second, third)
+    (campaign,) = summary.campaigns
+    assert (campaign.term, campaign.pre_votes, campaign.votes) == (5004, {"0001", "0003"}, {"0001", "0002"})
+    assert summary.terms_without_leader == (5004,)
+
+
 def test_audit_summary_ignores_a_refusal_after_a_vote_or_after_the_campaign(tmp_path: Path) -> None:
     first, second, third = replicas()
     first.says(1, "role.changed", role="candidate", previous="follower", term=1, reason="election timeout")
