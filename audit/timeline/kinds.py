@@ -3,7 +3,7 @@
 These are the main events, with their fields:
 
 - Roles and terms: `role.changed` (`role`, `previous`, `reason`, and the `term` of the new role), `term.advanced`
-  (`term`, `previous`).
+  (`term`, `previous`), `terms.skipped` by a candidate of the store (its `term` before, and their `count`).
 - Votes: `campaign.declined` after an election timeout (`term`, `reason`; once while the reason lasts), `vote.granted`
   (`candidate`, `term`, the voter's `last_log_index` and `last_log_term`, and both with the prefix `candidate_`),
   `vote.refused` (`candidate`, `term`, `reason`), `pre_vote.answered` (`candidate`, `proposed`,
@@ -125,6 +125,7 @@ EVENTS: Final = frozenset(
         "storage.has_room",
         "takeover.asked",
         "term.advanced",
+        "terms.skipped",
         "trail.failed",
         "trail.shed",
         "trail.unwritable",

@@ -57,6 +57,8 @@ class Narration:
             case {"event": "term.advanced", "term": int(term)}:
                 self.term = term
                 return Sentence(f"moved to term {term}", Weight.DETAIL)
+            case {"event": "terms.skipped", "count": int(count)}:
+                return Sentence(f"skipped {count} terms, because it had not heard from a leader recently")
             case {"event": "state.restored", "term": int(term)} if term:
                 self.term = term
                 return Sentence(f"started as a follower in term {term}, with the log and the vote from disk")

@@ -174,7 +174,7 @@ def _election_cause(message: LeadershipReported) -> str:
     if cause == Cause.START:
         return "no leader was known since the node started"
     if cause == Cause.TIMEOUT and message.peer is None:
-        return f"election timeout, with no known leader in term {message.term - 1}"
+        return "election timeout, with no known leader in its previous term"
     if cause == Cause.TIMEOUT:
         return f"election timeout, after {message.duration_s:.1f} s without a message from {leader}"
     if cause == Cause.CONNECTIONS_CLOSED:

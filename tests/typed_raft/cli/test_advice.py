@@ -222,9 +222,6 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
     with typed_raft.connect(addresses[:2]) as client:
         assert client.get("lost") is None
         client.set("since", "3")
-    running = [each["node"] for each in json.loads(operator.run("members --json"))["members"] if each["knows"]]
-    for node in running * 4:  # this history gets the higher term, whatever elections the restarts have caused
-        operator.run(f"transfer {addresses[0]} {node}")
 
     stopped = operator.spawn(lines[2], "NEW_DIR")
     assert (stopped.wait(), len([*tmp_path.glob("data2/*/DIVERGED")])) == (2, 1)
