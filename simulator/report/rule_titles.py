@@ -25,6 +25,8 @@ keeps-committed  After a start from older copies, no node erases an entry that i
     a node never erases an entry that it knows to be committed
 stops-if-diverged  After a start from older copies, exactly the nodes stop whose committed entries the leader lacks
     a node stops if, and only if, the leader lacks entries that it knows to be committed
+terms-not-reused  After a start from older copies, an index and a term still identify one entry
+    the lost and the new history have no different entries with the same index and term
 convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree
     once nothing is wrong, one leads, all is answered, and all agree (liveness)
 stable-term  No new term begins after the cluster has converged

@@ -1,6 +1,6 @@
 """Online checking of Raft's invariants in virtual time, on every storage write, commit and message."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, Protocol
 
 import msgspec
@@ -100,6 +100,8 @@ class InvariantMonitor:
         self.findings: Final[list[Finding]] = []
         self.only: frozenset[str] | None = None
         """The rules that still apply in a run that breaks Raft's assumptions; None if all do."""
+        self.on_append: Callable[[NodeId, int, tuple[Entry, ...]], None] | None = None
+        """A further check of each append, which gets the node, the index of the first entry and the entries."""
         self.replicas: Final[dict[NodeId, Replica]] = {}
         self.entries: Final[list[Entry]] = []
         """The committed log, each entry as the first replica to commit it had it."""
@@ -165,6 +167,8 @@ class InvariantMonitor:
     def appended(self, node: MonitoredProcess, entries: tuple[Entry, ...]) -> None:
         """Check an append of entries to a node's log."""
         self.logged.update(entry.write.MID for entry in entries if entry.write is not None)
+        if self.on_append is not None:
+            self.on_append(node.name, self.replicas[node.name].log.last_index + 1, entries)
         self._rules.appended(self.replicas[node.name], entries, self.step)
 
     def truncated(self, node: MonitoredProcess, after: LogIndex) -> None:
