@@ -2,7 +2,7 @@
 
 import re
 import typing
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
@@ -22,9 +22,10 @@ from typed_raft.objects.values.json_types import (
     class_of_json,
     json_class,
 )
-from typed_raft.objects.values.retagging import Retag
+from typed_raft.objects.values.retagging import Retag, single_classes
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename, ToMap
+from typed_raft.objects.versions.skips import note_skip
 
 
 class Change(NamedTuple):
@@ -48,6 +49,16 @@ class Change(NamedTuple):
     """The paths that are named for a function of a whole tree. Inside its argument, it must convert them itself."""
     retags: Sequence[Retag] = ()
     """The changes that come first, because this one expects a union where a single record was stored."""
+    classes: Collection[str] = ()
+    """The declared classes on the way to the changed values, as segments such as `<Card>`; none if they are unknown."""
+    has_joined: bool = False
+    """True if the declared type has a union where the path names no class."""
+    holder: Record | None = None
+    """The declared class that has the changed field."""
+    may_skip: bool = False
+    """True if a record without the field needs no `Convert`: the field has no default, or is removed later."""
+    defaulted: Collection[int] = ()
+    """The indexes of the path's segments for records around that field, whose defaults therefore contain it."""
 
     @property
     def taken(self) -> Shape:
@@ -68,6 +79,31 @@ class Change(NamedTuple):
             return False
         old, new = (each.type for each in self.migration._codecs)
         return isinstance(old, Record) and isinstance(new, Union) and bool(new.variants)
+
+    def returned_classes(self, declared: Iterable[tuple[str, JsonType]]) -> dict[str, str]:
+        """Return the `single_classes` in the result of a `Convert` that have since joined a `declared` union."""
+        if not isinstance(migration := self.migration, Convert):
+            return {}
+        members = {each.cls.__name__ for at, each in declared if at.endswith(">")}
+        found = single_classes(shapes.types_in(migration._codecs[1].type, migration._inside)) if members else {}
+        return {at: name for at, name in found.items() if name in members}
+
+    def in_unions(self, shape: Shape) -> list[Change]:
+        """Return one change for each of its classes in a stored union that its path passes without naming a class."""
+        graph, paths = Graph(shape), [""]
+        for segment in self.migration._segments:
+            holders = (each for at in paths for each in self._own_classes(graph, at, segment) or [at])
+            paths = [f"{each}.{segment}" for each in holders]
+        return [self._replace(migration=self.migration._respelled(each)) for each in paths]
+
+    def _own_classes(self, graph: Graph, union: str, segment: str) -> list[str]:
+        stored, kinds = sorted(graph.classes(union)), graph.shape.get(union, ())
+        own = [each for each in stored if each.rpartition(".")[2] in self.classes]
+        if segment[0] in "<*$" or segment.isdigit() or (graph.homes and "record" not in kinds and own == stored):
+            return []
+        if "record" in kinds:  # single records have the same stamp, and no path with a class finds those
+            return own if self.has_joined and own != stored else []
+        return own if self.classes or graph.homes else stored
 
     def spelled_in(self, shape: Shape, current: Graph, history: Sequence[Change]) -> Shape:
         """Return a stored shape in which the paths of a field's changes are spelled out, even if it was folded."""
@@ -120,6 +156,8 @@ class Change(NamedTuple):
         migration, places = self.migration, self.places or [self.migration._inside]
         shape = shape if isinstance(migration, Rename) else Graph(shape).rehomed(places).shape
         for path in sorted(places, reverse=True):  # inner ones first
+            if isinstance(migration, Convert) and migration._has_default and path.rpartition(".")[0] in shape:
+                shape = {path: []} | shape
             if path in shape and not (isinstance(migration, Remove) and is_position(shape, path)):  # it stays taken
                 kept = (
                     shapes.part_of(shape, path, renamed_path(migration, path)) if isinstance(migration, Rename) else {}
@@ -229,12 +267,36 @@ class Change(NamedTuple):
                 return part  # in a union of a list and a record, `*` means only the list's values
             if segments[depth:] == [KEY]:
                 return self._convert_keys(part) if isinstance(part, dict) and not self.only_checks else part
-            return _at(part, [segment], lambda each: descend(each, depth + 1, inner))
+            return self._below(part, at, depth, lambda each: descend(each, depth + 1, inner))
 
         if not starts:
             return descend(value, 0, "")
         ends = self.places if isinstance(self.migration, Convert) and self.migration._trees else ()
         return _through(graph, value, "", starts, ends, lambda part, rest, at: descend(part, len(segments) - rest, at))
+
+    def _below(self, part: Json, path: str, depth: int, change: Callable[[Json], Json]) -> Json:
+        """Apply `change` to the values that the segment at a depth names in a part."""
+        segment = self.migration._segments[depth]
+        if isinstance(part, dict) and segment not in part and segment != EACH:
+            return self._completed(part, path, depth)
+        return _at(part, [segment], change)
+
+    def _completed(self, record: dict[str, Json], path: str, depth: int) -> Json:
+        """Give a record that lacks the field at a depth of the path the converted former default, or note the skip."""
+        migration, graph = self.migration, self.graph
+        if not isinstance(migration, Convert) or f"{path}.{KEY}" in graph.shape:
+            return record
+        name = migration._segments[depth]
+        if depth < len(migration._segments) - 1:
+            if depth in self.defaulted:
+                note_skip(self.number, migration, name)
+        elif migration._has_default:
+            record[name] = self._replace(only_checks=False)._convert(msgspec.json.decode(migration._encoded_default))
+            if self.holder and hasattr(self.holder.cls, "model_fields_set"):  # as if it had been saved with its default
+                record.setdefault(UNSET_KEY, []).append(name)
+        elif not self.may_skip and (self.holder or graph.is_record(graph.homes.get(path, path))):
+            note_skip(self.number, migration, name)
+        return record
 
     def _convert(self, value: Json) -> Json:
         assert isinstance(self.migration, Convert)
@@ -429,7 +491,7 @@ def pinned(changes: Sequence[Change], declared: Graph) -> list[Change]:
     return [each._replace(is_pinned=pin) for each, pin in zip(changes, pins, strict=True)]
 
 
-def changes_within(changes: Sequence[Change], at: str, moved_to: str) -> list[Change] | None:
+def changes_within(changes: Sequence[Change], at: str, moved_to: str, declared: Shape) -> list[Change] | None:
     """Return the changes to the record at a path, for one at another. None if a value around it is converted."""
     found = []
     for index, (_, migration, *_) in enumerate(changes):
@@ -437,8 +499,15 @@ def changes_within(changes: Sequence[Change], at: str, moved_to: str) -> list[Ch
         if path.startswith(f"{at}.") or (is_conversion and path == at):
             inside = ".".join([moved_to, *migration._segments[at.count(".") :]])
             found.append(changes[index]._replace(migration=migration._moved_to(inside)))
-        elif is_conversion and shapes.is_within(at, path):
-            return None
+        elif isinstance(migration, Convert) and shapes.is_within(at, path):
+            old, new = (each.type for each in migration._codecs)
+            if not (isinstance(old, Record) and isinstance(new, Record) and at.startswith(f"{path}.<")):
+                return None
+            member = f"{path}.<{new.name_in_union}>"  # the function is from before the union
+            if at == member:
+                found.append(changes[index]._replace(migration=migration._moved_to(moved_to)))
+            elif shapes.is_within(at, member) or member not in declared:
+                return None
     return found
 
 

@@ -36,7 +36,15 @@ class _Effect(NamedTuple):
             return str(type(step)(step.kind, record + self.former, step.new_name))
         function = "function" if self.former == _AROUND else self.migration._function.__name__
         function += _IN_UNION * (is_in_union and not self.inside)
-        return f"Convert({record + self.inside!r}, {function}{', affects=[]' * self.migration._is_declared})"
+        options = ", affects=[]" * self.migration._is_declared + self.migration._default_source * bool(self.inside)
+        return f"Convert({record + self.inside!r}, {function}{options})"
+
+    @property
+    def is_inferred(self) -> bool:
+        """True for a `Remove` that names no class of a union, and so may be meant for another than this one."""
+        return isinstance(self.migration, Remove) and self.migration._inside.count("<") > self.migration._written.count(
+            "<"
+        )
 
 
 _Effects: typing.TypeAlias = dict[tuple[type, str], dict[str, list[_Effect]]]
@@ -69,8 +77,8 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
         unions |= {
             field.name + at for at in records if len({*map(json_class, kinds_at(field.shape, at))} - {"null"}) > 1
         }
-        final = at_final_paths(field.changes)
-        for original, change in zip(field.changes, final, strict=True):
+        final = at_final_paths(field.followed)
+        for original, change in zip(field.followed, final, strict=True):
             yield from _whole_trees(owner, original.migration, field)
             yield from _inner_trees(owner, original.migration, change, final, field)
             yield from _outer_records(owner, original.migration, change, final, field)
@@ -109,9 +117,9 @@ def _narrowed(owner: str, field: Field, effects: _Effects) -> Iterator[str]:
 
     The author can accept that, with a further function that is listed at the same position for all these places.
     """
-    final, records = at_final_paths(field.changes), _records(field)
+    final, records = at_final_paths(field.followed), _records(field)
     for index, change in enumerate(final):
-        if not (change.is_pinned and isinstance(migration := field.changes[index].migration, Convert)):
+        if not (change.is_pinned and isinstance(migration := field.followed[index].migration, Convert)):
             continue
         own, reach = final[: index + 1], field.graph.places(change.migration._inside)
         same = [it for it in final[index + 1 :] if it.migration._has_function_of(migration)]
@@ -132,7 +140,7 @@ def _narrowed(owner: str, field: Field, effects: _Effects) -> Iterator[str]:
             yield (
                 f"The migration {migration} of {owner} applies at every depth, but a later Convert takes "
                 f"{field.name}{at} from it. "
-                + "".join(_replacement(each, field.changes[index:]) for each in later[:1] if not is_extended)
+                + "".join(_replacement(each, field.followed[index:]) for each in later[:1] if not is_extended)
                 + _repetition(field, repeated)
                 + "If each Convert is meant for its own path alone, or migrate_object() has applied the earlier one to "
                 "every object, say so with a function `keep` that returns its argument. Append these:\n"
@@ -146,7 +154,7 @@ def _narrowed(owner: str, field: Field, effects: _Effects) -> Iterator[str]:
 
 def _repetition(field: Field, numbers: Collection[int]) -> str:
     """Advise on the `Convert`s that list the function of an earlier one for places that it had reached."""
-    lines = " and ".join(str(each.migration) for each in field.changes if each.number in numbers)
+    lines = " and ".join(str(each.migration) for each in field.followed if each.number in numbers)
     return lines and (
         "Values that were saved between the two would be converted twice. If there are any, first run migrate_object() "
         f"on every object with the class as it was then, and give the function `keep` to {lines}. "
@@ -178,6 +186,7 @@ def _missing(
             names = {f".{name}" for base in _lineage(places[place]) for name in annotations_of(base)}
             settled = max((each.number for each in _converts(by_place, place)), default=0)
             moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
+            moves = [each for each in moves if not each.is_inferred]
             is_in_union = place in unions  # its line comes last, since its function returns the declared class
             converts = [each for each in converts if (place, each.number) not in reached]
             field = fields[place.partition(".")[0]]
@@ -199,7 +208,7 @@ def _outermost(records: Collection[str], path: str) -> list[str]:
 def _reached(effect: _Effect, place: str, field: Field) -> list[str]:
     """Return the places that a `Convert` would reach if it were appended for one of them."""
     change = Change(effect.number, effect.migration._moved_to(place.removeprefix(field.name) + effect.inside))
-    found = _effects(effect.migration, change, at_final_paths(field.changes), field, _records(field))
+    found = _effects(effect.migration, change, at_final_paths(field.followed), field, _records(field))
     return [field.name + at for at, _ in found]
 
 
@@ -244,7 +253,7 @@ def _inner_trees(owner: str, migration: Migration, change: Change, final: list[C
     """Describe each `Convert` that gives a function of a whole tree the inner records of its argument once more."""
     if isinstance(migration, Convert) and migration._trees:
         inside = tuple(f"{at}." for at in _records(field) if is_within(at, change.migration._inside))
-        for other, moved in zip(field.changes, final, strict=True):
+        for other, moved in zip(field.followed, final, strict=True):
             if other.migration._has_function_of(migration) and moved.migration._inside.startswith(inside):
                 yield (
                     f"The migration {migration} of {owner} takes a whole tree, so {other.migration} could convert its "
