@@ -12,6 +12,7 @@ import msgspec
 
 from protocol.objects import ABORTED, NO_METHOD, RAISED
 from typed_raft.objects.errors import ObjectError, RemoteError
+from typed_raft.objects.lazy_names import search_lazy_imports
 from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.codec import Codec, CopyCodec
 from typed_raft.objects.values.violations import Violation, is_validation_error, validation_error, violations_of
@@ -177,9 +178,9 @@ def _rebuild_invalid(raised: _Raised, home: str) -> Exception | None:
 
 
 def _rebuild(raised: _Raised, home: str) -> Exception | None:
-    """Build an exception from a module that is already imported. Its `__init__` may take other values than `args`."""
+    """Build an exception whose class the program imports. Its `__init__` may take other values than `args`."""
     with suppress(Exception):
-        kind: Any = find_class(raised.module or home, raised.type)
+        kind: Any = find_class(raised.module, raised.type, home)
         if not issubclass(kind, Exception):
             return None
         args = [_value(*pair, home) for pair in zip(raised.typed_args, raised.args, strict=True)]
@@ -225,11 +226,13 @@ def rebuild(typed: TypedValue, home: str) -> object:
         return _CONTAINERS[typed.type](rebuild(each, home) for each in parts)
     if typed[:2] == ("builtins", "NoneType"):
         return None
-    return _codec(find_class(typed.module or home, typed.type)).decode_whole(typed.json)
+    return _codec(find_class(typed.module, typed.type, home)).decode_whole(typed.json)
 
 
-def find_class(module: str, name: str) -> type:
-    """Return a class of a module that is already imported. Raises KeyError or TypeError."""
+def find_class(module: str, name: str, home: str) -> type:
+    """Return a class of a module that the program imports, if only lazily. Raises KeyError or TypeError."""
+    if (module := module or home) not in sys.modules:
+        search_lazy_imports(module, home)
     found: object = sys.modules[module]
     for part in name.split("."):
         found = vars(found)[part]

@@ -45,11 +45,13 @@ def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
     """Import the classes that `--objects` names, and return them by name. Raises what the user's modules raise."""
     found: dict[str, type[Replicated]] = {}
     modules: dict[str, ModuleType] = {}
+    complete: set[str] = set()
     for entry in filter(None, map(str.strip, option.split(","))):
         source, colon, wanted = entry.rpartition(":")
         if not (colon and wanted.isidentifier()):
             source, wanted = entry, ""
         module = modules[source] = modules.get(source) or _import(source, sources)
+        import_lazy_names([module.__name__], complete)  # one of them may be a class to serve
         classes = [
             each
             for name, each in vars(module).items()
@@ -60,7 +62,7 @@ def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
             place = getattr(module, "__file__", None) or source
             raise ObjectError(f"{place} has no subclass of typed_raft.Replicated{wanted and f' named {wanted}'}")
         for cls in classes:
-            import_lazy_names(cls)
+            import_lazy_names((each.__module__ for each in cls.__mro__), complete)
             schema_of(cls)
             if (other := found.setdefault(name := stored_name(cls), cls)) is not cls:
                 raise ObjectError(f"{other.__module__} and {cls.__module__} both define {name}; rename one")
