@@ -21,6 +21,7 @@ import msgspec
 import pydantic
 import pytest
 import structlog
+from packaging.version import Version
 
 from tests.typed_raft.objects.local_objects import Table, holder_of
 from typed_raft import Convert, Map, Replicated, SortedMap, Timer, command, query
@@ -133,11 +134,44 @@ class Totals:
     sold: int = 0
 
 
+class Amount:
+    """A value with a hash of its contents."""
+
+    def __init__(self, **contents):
+        vars(self).update(contents)
+
+    def __eq__(self, other):
+        return vars(self) == vars(other)
+
+    def __hash__(self):
+        return hash(tuple(vars(self)))
+
+
+class SealedAmount(Amount):
+    def __setattr__(self, name, value):
+        raise AttributeError(name)
+
+
+class AmountWithSetter(Amount):
+    cents = property(lambda self: self._cents, lambda self, cents: vars(self).update(_cents=cents))
+
+
+class Ticket:
+    def __hash__(self):
+        return id(self)
+
+
 def with_constant(value, annotation=Final):
     return type("Show", (Replicated,), {"__annotations__": {"limit": annotation}, "limit": value})
 
 
-@pytest.mark.parametrize("value", [Totals(), Box([]), (Box(Totals()),), Random(1), MappingProxyType({1: []}), iter(())])
+@pytest.mark.parametrize(
+    "value",
+    [
+        *(Totals(), Box([]), (Box(Totals()),), Random(1), MappingProxyType({1: []}), iter(())),
+        *(Amount(cents=1), AmountWithSetter(_cents=1), SealedAmount(parts=[]), Ticket()),
+    ],
+)
 def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value):
     with pytest.raises(TypeError, match=r"(?s)Show.limit would not be stored.*limit: ClassVar"):
         with_constant(value)
@@ -151,6 +185,8 @@ def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value)
         *(Decimal(1), Path("a"), struct.Struct("i"), string.Template("$a"), operator.itemgetter(1), msgspec.UNSET),
         *(logging.getLogger("a"), logging.LoggerAdapter(logging.getLogger("a")), structlog.get_logger()),
         *(pydantic.TypeAdapter(int), msgspec.json.Decoder(int), msgspec.json.Encoder()),
+        *(Version("1.4"), msgspec.Meta(gt=0)),
+        *(Amount(_cents=1), SealedAmount(cents=1), Box(Version("2"))),
     ],
     ids=lambda value: type(value).__name__,
 )

@@ -1,11 +1,13 @@
 """The closed lists of the values that may come back with another class, and of those that can be constants."""
 
 import gc
+import inspect
 import sys
 from collections import Counter
+from contextlib import suppress
 from datetime import date, datetime, time, tzinfo
 from enum import Enum
-from functools import partial
+from functools import cached_property, partial
 from logging import Logger, LoggerAdapter
 from operator import countOf
 from types import BuiltinFunctionType, EllipsisType, MappingProxyType, MethodType, NoneType
@@ -73,7 +75,7 @@ def plain_form(value: object, copy: object) -> str:
 
 
 def can_change(value: Any) -> bool:  # noqa: ANN401  # any attribute of a class
-    """Return False for code, and for a value that is certainly immutable at every depth."""
+    """Return False for code, and for a value that is immutable at every depth, as far as its class shows that."""
     cls: Any = type(value)
     if isinstance(value, _WITHOUT_DATA) or is_form(value) or is_sentinel(value) or cls is object:
         return False
@@ -85,6 +87,27 @@ def can_change(value: Any) -> bool:  # noqa: ANN401  # any attribute of a class
         return any(map(can_change, value))
     if cls is MappingProxyType or (cls is FROZEN_DICT and cls is not dict):
         return any(map(can_change, value.items()))
-    is_trusted = cls.__module__.partition(".")[0] in _TRUSTED
-    is_value = (is_trusted or declared_time(cls)) and cls.__hash__ not in {None, object.__hash__}
-    return not (is_value or hasattr(cls, "__get__"))
+    is_trusted = cls.__module__.partition(".")[0] in _TRUSTED or declared_time(cls)
+    has_hash = cls.__hash__ not in {None, object.__hash__}
+    return not (hasattr(cls, "__get__") or (has_hash and (is_trusted or _is_sealed(value))))
+
+
+def _is_sealed(value: object) -> bool:
+    """Return True if a value is hashable by its contents, and has no public attribute that can be assigned."""
+    cls, contents = type(value), {}
+    for name in (each for each in dir(value) if not each.startswith("_")):
+        member = inspect.getattr_static(cls, name, None)
+        if isinstance(member, cached_property) or (isinstance(member, property) and member.fset is None):
+            continue
+        if inspect.isdatadescriptor(member) or name in getattr(value, "__dict__", ()):
+            with suppress(Exception):  # an empty slot, or a getter that fails
+                contents[name] = getattr(value, name)
+    try:
+        hash((value, *contents.values()))
+    except TypeError:
+        return False
+    for name, content in contents.items():
+        with suppress(Exception):  # only an attempt shows what `__setattr__` or a class in C allows
+            setattr(value, name, content)
+            return False
+    return cls.__eq__ is not object.__eq__
