@@ -188,7 +188,7 @@ class Account:
 def test_change_in_place_that_json_does_not_show_is_refused(annotation, value, change):
     _, inside = holder_of(annotation)
     inside(lambda self: self.rows.update({1: value}))
-    with pytest.raises(TypeError, match="cannot be stored as it is"):
+    with pytest.raises(TypeError, match=r"cannot be stored as (it is|JSON: the float nan)"):
         inside(lambda self: change(self.rows[1]))
 
 

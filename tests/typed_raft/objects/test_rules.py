@@ -76,7 +76,7 @@ def test_in_place_changes_to_the_fields_of_a_replicated_object_are_saved(make):
         ("del self.count", AttributeError, "cannot be deleted"),
         ("self.rows[1].prize = 1", TypeError, "Row declares no field 'prize'"),
         ("self.rows[1] = WideRow(width=2)", TypeError, "would be read back as Row"),
-        ("self.rows[1].price = float('nan')", TypeError, "nan would be read back as None"),
+        ("self.rows[1].price = float('nan')", TypeError, "the float nan at `price` is not finite"),
         ("self.rows[1].taken.append(5)", TypeError, r"Expected `str`, got `int` - at `\$.taken\[0\]`"),
         ("self.texts['a'] = b'bytes'", TypeError, "would be read back as"),
         ("self.count = object()", TypeError, "Lab.count cannot be stored"),

@@ -6,6 +6,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache
 from importlib import import_module
+from traceback import extract_tb
 from typing import Any, Final, NamedTuple
 
 CHANGED: Final = "changed_by_validator"
@@ -33,6 +34,14 @@ class Violation(NamedTuple):
 
 invalid_models: Final[ContextVar[list[tuple[object, list[Violation]]] | None]] = ContextVar("invalid", default=None)
 """If it is set, decoding adds each pydantic model that it has built although its validation failed."""
+
+
+def rejection(error: Exception) -> str:
+    """Return the reason why a record's own check has rejected it. An `assert` often has no text but its source."""
+    if not isinstance(error, AssertionError):
+        return str(error)
+    frame = extract_tb(error.__traceback__)[-1]
+    return f"`{frame.line or 'assert'}` failed in {frame.name}" + f": {error}" * bool(str(error))
 
 
 def is_validation_error(error: BaseException) -> bool:
