@@ -15,6 +15,9 @@ from protocol.net.tls import Tls
 BACKLOG: Final = 1024
 """Requested maximum number of connections that wait to be accepted; the system may apply another limit."""
 
+ALL_INTERFACES: Final = "*"
+"""The host that stands for every address of IPv4 and IPv6. `0.0.0.0` and `::` each cover only their own family."""
+
 KEEPALIVE_IDLE_S: Final = 60
 """TCP keepalive: idle seconds before the first probe. The connection is dropped after three unanswered probes."""
 
@@ -53,7 +56,7 @@ def loopback_warning(address: HostPort) -> str | None:
 
 def check_advertised(address: HostPort, others: Iterable[HostPort]) -> None:
     """Raise ClusterError if the nodes at `others` could not reach this node at `address`."""
-    if address.host in {"0.0.0.0", "::", "0", "*"}:  # noqa: S104 # the wildcard address is rejected, not bound
+    if address.host in {"0.0.0.0", "::", "0", ALL_INTERFACES}:  # noqa: S104 # the wildcard address is rejected, not bound
         raise ClusterError(
             f"{address} is a wildcard address, which other nodes cannot connect to; "
             f"use an IP address or host name of this machine, such as {socket.gethostname()}:{address.port}."
@@ -101,6 +104,8 @@ def listen(address: HostPort, bind_to: HostPort | None = None, *, option: str = 
         if bind_to is None and not is_loopback(address.host):
             return _listen_public(address)
         address = bind_to or address
+        if address.host == ALL_INTERFACES:
+            return _listen_on_all_interfaces(address.port)
         family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)
     except OSError as error:
@@ -122,6 +127,22 @@ def _listen_public(address: HostPort) -> socket.socket:
     except OSError as error:
         if error.errno != errno.EADDRNOTAVAIL:
             raise
+    return _listen_on_all_interfaces(address.port)
+
+
+def _listen_on_all_interfaces(port: int) -> socket.socket:
     if socket.has_dualstack_ipv6():
-        return socket.create_server(("", address.port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=BACKLOG)
-    return socket.create_server(("", address.port), backlog=BACKLOG)
+        return socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True, backlog=BACKLOG)
+    return socket.create_server(("", port), backlog=BACKLOG)
+
+
+def own_address(listener: socket.socket) -> HostPort:
+    """Return an address at which this machine reaches `listener`.
+
+    A listener of both families is reached over IPv4, because a container with IPv6 disabled has no `::1`.
+    """
+    host, port, *_ = listener.getsockname()
+    if ipaddress.ip_address(host).is_unspecified:
+        is_ipv6 = listener.family == socket.AF_INET6
+        host = "::1" if is_ipv6 and listener.getsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY) else "127.0.0.1"
+    return HostPort(host=host, port=port)

@@ -1,6 +1,5 @@
 """The routes of the console that return stored data, and the rules for who may use them."""
 
-import ipaddress
 import secrets
 import socket
 import threading
@@ -16,7 +15,7 @@ from kvstore.connections.clients import CONSOLE_NAME
 from kvstore.execution.errors import CommandError
 from messages.ids import NodeId
 from protocol.http.http_server import LOGIN, TO_CONSOLE, Request, Response, Route, json_response
-from protocol.net.address import HostPort
+from protocol.net.bind import own_address
 from protocol.net.tls import Tls
 from protocol.resp.constants import DEFAULT_USER
 from server.console.cells import Cells
@@ -58,10 +57,7 @@ class DataAccess:
     def __init__(
         self, listener: socket.socket, tls: Tls | None, users: Users, identity: Callable[[], Identity]
     ) -> None:
-        host, port, *_ = listener.getsockname()
-        if ipaddress.ip_address(host).is_unspecified:
-            host = "::1" if listener.family == socket.AF_INET6 else "127.0.0.1"
-        self._address: Final = HostPort(host=host, port=port)
+        self._address: Final = own_address(listener)
         self._tls: Final = tls
         self._users: Final = users
         self._identity: Final = identity

@@ -1,11 +1,14 @@
 """A node's advertised address and its listening address."""
 
+import errno
+import select
 import socket
+from contextlib import suppress
 
 import pytest
 
 from protocol.net.address import HostPort
-from protocol.net.bind import check_advertised, check_protected, listen, local_address_towards
+from protocol.net.bind import check_advertised, check_protected, listen, local_address_towards, own_address
 from protocol.net.errors import ClusterError
 from protocol.net.sockets import remote_address
 from tests.server.stage import address_of, listening
@@ -38,7 +41,7 @@ def test_non_loopback_address_requires_tls(host: str) -> None:
     check_protected(HostPort(host="127.0.0.1", port=7001), None)
 
 
-@pytest.mark.parametrize("host", ["0.0.0.0", "::"])
+@pytest.mark.parametrize("host", ["0.0.0.0", "::", "*"])
 def test_wildcard_address_cannot_be_advertised(host: str) -> None:
     with pytest.raises(ClusterError, match="is a wildcard address, which other nodes cannot connect to"):
         check_advertised(HostPort(host=host, port=7001), ())
@@ -82,6 +85,40 @@ def test_a_node_listens_at_its_own_address(host: str) -> None:
         socket.create_connection((host, bound.getsockname()[1])) as client,
     ):
         assert client.getpeername() == bound.getsockname()
+
+
+def reached_at(listener: socket.socket) -> list[str]:
+    """Return the loopback addresses at which the listener accepts a connection."""
+    reached = []
+    for host in ("127.0.0.1", "::1"):
+        with suppress(OSError), socket.create_connection((host, listener.getsockname()[1])):
+            reached += [host] * len(
+                select.select([listener], [], [], 1)[0]
+            )  # another program may have the other family
+            listener.setblocking(False)
+            listener.accept()[0].close()
+    return reached
+
+
+@pytest.mark.parametrize("is_listen_option", [False, True])
+@pytest.mark.parametrize(("host", "hosts"), [("*", ["127.0.0.1", "::1"]), ("0.0.0.0", ["127.0.0.1"]), ("::", ["::1"])])
+def test_only_the_asterisk_covers_both_families(host: str, hosts: list[str], is_listen_option: bool) -> None:
+    place = HostPort(host=host, port=0)
+    with listen(place, place if is_listen_option else None) as bound:
+        assert reached_at(bound) == hosts
+        assert own_address(bound) == HostPort(host=hosts[0], port=bound.getsockname()[1])
+
+
+def test_asterisk_covers_ipv4_if_the_kernel_has_no_ipv6(monkeypatch) -> None:
+    class WithoutIpv6(socket.socket):
+        def __init__(self, family=socket.AF_INET, *arguments, **options) -> None:
+            if family == socket.AF_INET6:
+                raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
+            super().__init__(family, *arguments, **options)
+
+    monkeypatch.setattr(socket, "socket", WithoutIpv6)
+    with listen(HostPort(host="*", port=0)) as bound:
+        assert reached_at(bound) == ["127.0.0.1"]
 
 
 def test_listen_address_may_differ_from_the_advertised_address() -> None:
