@@ -21,7 +21,7 @@ spec:
             - name: TYPED_RAFT_NODES
               value: typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001
             - {name: TYPED_RAFT_TLS, value: /tls/ca.crt}
-            - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9102"}
+            - {name: TYPED_RAFT_METRICS, value: "*:9102"}  # IPv4 and IPv6
           ports: [{name: proxy-metrics, containerPort: 9102}]
           # No readiness probe: an outage of the cluster would take every pod of the application out of service.
           startupProbe: {httpGet: {path: /livez, port: 9102}, periodSeconds: 1, failureThreshold: 60}

@@ -76,13 +76,12 @@ spec:
             # Sentinel and Cluster clients are sent to these names, so they must resolve in every namespace.
             - {name: PEERS, value: "typed-raft-peers.$(POD_NAMESPACE).svc"}
             - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).$(PEERS):7001"}
-            - name: TYPED_RAFT_CLUSTER
-              value: typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001
             - {name: TYPED_RAFT_AUTO_REPLACE, value: "true"}
-            - {name: TYPED_RAFT_DIRECTORY, value: /data}
-            - {name: TYPED_RAFT_TLS, value: /tls}
-            - {name: TYPED_RAFT_PASSWORD_FILE, value: /login/password}
-            - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9101"}
+            - {name: TYPED_RAFT_CLUSTER, value: "typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001"}
+            - {name: TYPED_RAFT_DIRECTORY, value: "/data"}
+            - {name: TYPED_RAFT_METRICS, value: "*:9101"}
+            - {name: TYPED_RAFT_PASSWORD_FILE, value: "/login/password"}
+            - {name: TYPED_RAFT_TLS, value: "/tls"}
             - {name: TYPED_RAFT_MEMORY, value: "300"}
           ports: [{name: redis, containerPort: 7001}, {name: metrics, containerPort: 9101}]
           resources:

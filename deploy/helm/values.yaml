@@ -13,6 +13,8 @@ replicas: 3
 tlsSecret: typed-raft-tls  # ca.crt, tls.crt and tls.key
 passwordSecret: typed-raft-password  # password
 
+# Read "Changing the volumes" in deploy/README.md before you change this in a running cluster. That also applies to
+# archiver.storage, and to a move of the archive between a volume and a bucket.
 storage:
   size: 10Gi
   className: ""  # default: that of the Kubernetes cluster
@@ -21,7 +23,7 @@ resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Further options of `typed-raft start`, without the dashes.
+# Options of `typed-raft start`, without the dashes. Each replaces the chart's own setting of that option.
 options:
   memory: 300  # the limit for data, in MB; resources.limits.memory must be 2.5 times this, plus 100 MB
 

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from protocol.net.address import HostPort
+from protocol.net.bind import listen
 from tests.deploy.pods import pod_of
 from tests.harness.namespaces import namespaces_available
 from tests.harness.pods import variables_of
@@ -33,6 +35,21 @@ def test_kubernetes_pods_advertise_names_that_resolve_in_other_namespaces() -> N
     assert (variables["TYPED_RAFT_CLUSTER"].split(","), variables["TYPED_RAFT_ADDRESS"]) == (names, names[1])
 
 
+@pytest.mark.processes
+def test_probes_and_the_health_command_reach_the_metrics_address_of_the_manifest() -> None:
+    host = HostPort.parse(pod_environment()["TYPED_RAFT_METRICS"]).host
+    with listen(HostPort(host=host, port=0)) as listener:
+        port = listener.getsockname()[1]
+        listener.settimeout(60)
+        for asked in ("127.0.0.1", "[::1]", host):
+            command = (sys.executable, "-IS", DEPLOY / "typed-raft-ready")
+            with subprocess.Popen(command, env={"TYPED_RAFT_METRICS": f"{asked}:{port}"}) as probe:
+                with listener.accept()[0] as connection:
+                    assert connection.recv(1024).startswith(b"GET /readyz ")
+                    connection.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
+                assert probe.wait() == 0
+
+
 def test_memory_limits_of_containers_follow_the_sizing_rule() -> None:
     service = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["db1"]
     limits = [
@@ -52,7 +69,7 @@ def test_proxy_accepts_the_options_of_its_sidecar_and_its_configuration_file(mon
     for each in sidecar["env"]:
         monkeypatch.setenv(each["name"], each["value"])
     parsed, _ = parse_settings(proxy.parser(), [])
-    assert (list(unknown_variables(proxy.parser())), parsed.metrics) == ([], "0.0.0.0:9102")
+    assert (list(unknown_variables(proxy.parser())), parsed.metrics) == ([], "*:9102")
     assert 2.5 * parsed.buffers + 100e6 <= int(sidecar["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
 
 

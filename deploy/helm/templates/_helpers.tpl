@@ -16,6 +16,40 @@
 {{ if kindIs "bool" . }}{{ ternary "on" "off" . }}{{ else if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
+{{/*
+The options of a node as variables, each listed once: the chart's own unless `options` replaces them, and then those of
+`options`, which may refer to the former. The probes come over the pod's IP address, which may be of either family.
+*/}}
+{{- define "typed-raft.nodeVariables" -}}
+{{- $own := dict
+  "ADDRESS" "$(POD_NAME).$(PEERS):7001"
+  "AUTO_REPLACE" "true"
+  "CLUSTER" (include "typed-raft.addresses" .)
+  "DIRECTORY" "/data"
+  "METRICS" "*:9101"
+  "PASSWORD_FILE" "/login/password"
+  "TLS" "/tls"
+}}
+{{- $given := dict }}
+{{- range $key, $value := .Values.options }}
+  {{- $name := $key | upper | replace "-" "_" }}
+  {{- $_ := set $given $name (include "typed-raft.option" $value) }}
+  {{- $_ := unset $own $name }}
+{{- end }}
+{{- range list $own $given }}
+  {{- range $name, $value := . }}
+- {name: TYPED_RAFT_{{ $name }}, value: {{ quote $value }}}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The port of the probes and the metrics, which `options.metrics` may change. */}}
+{{- define "typed-raft.metricsPort" -}}
+{{- range include "typed-raft.nodeVariables" . | fromYamlArray }}
+  {{- if eq .name "TYPED_RAFT_METRICS" }}{{ .value | trim | splitList ":" | last | atoi }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* A warning for each key of `options` that has no effect. A refusal would stop the upgrade of an existing release. */}}
 {{- define "typed-raft.ignoredOptions" -}}
 {{- $known := list

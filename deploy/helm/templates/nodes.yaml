@@ -32,18 +32,8 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             {{- include "typed-raft.peerVariables" . | nindent 12 }}
-            - {name: TYPED_RAFT_ADDRESS, value: "$(POD_NAME).$(PEERS):7001"}
-            - name: TYPED_RAFT_CLUSTER
-              value: {{ include "typed-raft.addresses" . }}
-            - {name: TYPED_RAFT_AUTO_REPLACE, value: "true"}
-            - {name: TYPED_RAFT_DIRECTORY, value: /data}
-            - {name: TYPED_RAFT_TLS, value: /tls}
-            - {name: TYPED_RAFT_PASSWORD_FILE, value: /login/password}
-            - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9101"}
-            {{- range $name, $value := .Values.options }}
-            - {name: TYPED_RAFT_{{ $name | upper | replace "-" "_" }}, value: {{ include "typed-raft.option" $value | quote }}}
-            {{- end }}
-          ports: [{name: redis, containerPort: 7001}, {name: metrics, containerPort: 9101}]
+            {{- include "typed-raft.nodeVariables" . | trim | nindent 12 }}
+          ports: [{name: redis, containerPort: 7001}, {name: metrics, containerPort: {{ include "typed-raft.metricsPort" . }}}]
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:

@@ -7,7 +7,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true  # nodes must find each other before any is ready
   selector: {app: {{ quote .Release.Name }}}
-  ports: [{name: redis, port: 7001}, {name: metrics, port: 9101}]
+  ports: [{name: redis, port: 7001}, {name: metrics, port: {{ include "typed-raft.metricsPort" . }}}]
 ---
 apiVersion: v1
 kind: Service
