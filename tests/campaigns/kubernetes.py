@@ -142,6 +142,13 @@ def scaling(release: Release) -> None:
     release.run(f"kubectl delete pvc data-{PODS[3]}")
 
 
+def larger_volumes(release: Release) -> None:
+    before = release.uids()
+    release.api.bind_claims()
+    release.run(block(PAGE, "--cascade=orphan"))
+    assert release.uids() == before, "a pod was stopped"
+
+
 def restore_from_archive(release: Release) -> None:
     commands = block(PAGE, "maintenance=true").partition("\n\n")[2]
     restoring = f"{line(PAGE, 'tar -cC')}\nkubectl exec $pod -- typed-raft restore /tmp/store /data"
@@ -178,7 +185,17 @@ def restarts(release: Release) -> None:
         release.wait_for_archive()
 
 
-_STEPS: Final = (upgrade, upgrade_while_down, bad_option, replacement, scaling, restore_from_archive, restore, recovery)
+_STEPS: Final = (
+    upgrade,
+    upgrade_while_down,
+    bad_option,
+    replacement,
+    scaling,
+    larger_volumes,
+    restore_from_archive,
+    restore,
+    recovery,
+)
 STEPS: Final = {each.__name__.replace("_", "-"): each for each in _STEPS}
 
 

@@ -9,16 +9,19 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.deploy import api_server
 from tests.deploy.pods import pod_of
 from tests.harness.namespaces import namespaces_available, run_in_namespaces
 from tests.harness.nodes import ROOT
 from tests.harness.pods import variables_of
+from tests.installed.releases import extract_source
 from typed_raft.cli import start_options
-from typed_raft.cli.configuration import options_of, parse_settings, unknown_variables
+from typed_raft.cli.configuration import options_of, parse_settings, unknown_variables, variable
 from util.version import VERSION
 
 HELM = shutil.which(os.environ.get("HELM", "helm"))
 DEPLOY = ROOT / "deploy"
+RELEASE_2_1_0 = "65beb9ea16c6e54216f3b29c0b70eb387f2ab1b5"
 
 pytestmark = pytest.mark.processes
 
@@ -61,6 +64,29 @@ def test_values_reach_the_node_as_its_options(monkeypatch) -> None:
     assert parsed.address == "orders-4.orders-peers.shop.svc:7001"
     assert (parsed.archive_log, parsed.log_format) == (2_000_000_000_000, "json")
     assert list(unknown_variables(start_options.parser())) == []
+
+
+@pytest.mark.parametrize("spell", [str, str.upper, lambda name: name.replace("-", "_")])
+def test_option_replaces_the_variable_of_the_chart(spell) -> None:
+    names = list(options_of(start_options.parser()))
+    (container,) = pod_of(render(*(f"options.{spell(each)}=x:1" for each in names)), "typed-raft")["containers"]
+    listed = [(each["name"], each["value"]) for each in container["env"] if each["name"].startswith("TYPED_RAFT_")]
+    assert sorted(name for name, _ in listed) == sorted(map(variable, names))
+    assert {value for name, value in listed if name != "TYPED_RAFT_MEMORY"} == {"x:1"}  # values.yaml has `memory` too
+
+
+def test_option_may_refer_to_a_variable_of_the_chart() -> None:
+    (container,) = pod_of(render(file="options: {archive: $(TYPED_RAFT_DIRECTORY)/a}"), "typed-raft")["containers"]
+    assert variables_of(container, "typed-raft-0", "a")["TYPED_RAFT_ARCHIVE"] == "/data/a"
+
+
+def test_probes_and_service_follow_the_port_of_the_metrics_option() -> None:
+    documents = render(file="options: {metrics: '[::]:9200'}")
+    (container,) = pod_of(documents, "typed-raft")["containers"]
+    services = [port for each in documents if each["kind"] == "Service" for port in each["spec"]["ports"]]
+    assert {container[each]["httpGet"]["port"] for each in ("livenessProbe", "readinessProbe")} == {"metrics"}
+    assert {"name": "metrics", "containerPort": 9200} in container["ports"]
+    assert {"name": "metrics", "port": 9200} in services
 
 
 @pytest.mark.parametrize("value", ["replicaCount=5", "replicas=0", "archiver.location=/elsewhere"])
@@ -161,17 +187,20 @@ def test_pods_form_a_cluster_replace_a_lost_volume_and_are_archived(tmp_path, mo
     assert run_in_namespaces("tests.deploy.pods", (manifest, str(tmp_path))) == 0
 
 
-def test_api_server_accepts_the_chart_and_the_sidecar_in_a_restricted_namespace(tmp_path, monkeypatch) -> None:
-    require("kube-apiserver", "kubectl", "etcd", "ip", "openssl")
+def test_every_value_has_a_change_for_the_api_server() -> None:
+    values = yaml.safe_load((DEPLOY / "helm" / "values.yaml").read_text())
+    assert sorted(api_server.CHANGES) == sorted(api_server.names_of(values))
+
+
+@pytest.mark.parametrize("installer", ["HELM", "HELM3", "kubectl"])
+def test_api_server_accepts_each_upgrade_and_holds_what_an_installation_would(installer, tmp_path, monkeypatch) -> None:
+    helm = shutil.which(os.environ.get("HELM3", "helm3")) if installer == "HELM3" else HELM
+    require(helm or "Helm", "kube-apiserver", "kube-controller-manager", "kubectl", "etcd", "ip", "openssl")
+    if not extract_source(RELEASE_2_1_0, tmp_path / "old"):
+        pytest.skip("needs git, and the history of release 2.1.0")
     monkeypatch.chdir(ROOT)
-    others = "maintenance=true,storage.className=fast,nodeSelector.disk=ssd,image.pullSecrets={login}"
-    s3 = "archiver.location=s3://backups/store,archiver.environmentSecret=aws,tolerations[0].operator=Exists"
-    manifests = (
-        saved(render("archiver.enabled=true"), tmp_path / "default.yaml"),
-        saved(render("archiver.enabled=true", others, s3), tmp_path / "other.yaml"),
-        str(DEPLOY / "kubernetes-sidecar.yaml"),
-    )
-    assert run_in_namespaces("tests.deploy.api_server", (str(tmp_path), *manifests)) == 0
+    way = "manifests" if installer == "kubectl" else "helm"
+    assert run_in_namespaces("tests.deploy.api_server", (way, str(Path(helm).absolute()), str(tmp_path))) == 0
 
 
 @pytest.mark.skipif(HELM is None, reason="needs helm")
