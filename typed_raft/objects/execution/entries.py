@@ -1,7 +1,7 @@
 """The stored values of an object in one call: each is read on first use, and the changed ones become the writes."""
 
 from collections import Counter
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from functools import partial
 from typing import Final
 
@@ -71,6 +71,8 @@ class Entries:
 
     savepoint: Savepoint | None = None
     """The savepoint of the innermost running command that has one."""
+    kept_violations: Sequence[Violation] = ()
+    """The violations of constraints that `writes` has found in the changed values."""
 
     def __init__(
         self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
@@ -195,14 +197,21 @@ class Entries:
         hash_ = self.plain if keys is None else self._hash(placement.slot)
         self.entries[hash_.field][name] = entry = Entry(placement, name, text)
         self.value_of(entry)
+        if self._unknown:  # otherwise `rehearse_replacement` makes the same checks
+            self.writes()
         return entry
 
-    def rehearse_replacement(self, entry: Entry, value: object) -> None:
-        """Raise what that command would if it had assigned a value. The call ends with that."""
-        if self._unknown and entry.loaded is not None:  # an earlier `writes` has noted the fields as kept
-            self._unknown = None
+    def rehearse_replacement(self, entry: Entry, complete: Callable[[object], object]) -> None:
+        """Raise what that command would if it assigned an equal value of new records. The call ends with that.
+
+        `complete` gives those records what only their constructors would.
+        """
+        if self._unknown and entry.loaded is not None:  # otherwise it makes no difference whether they are new
+            self._unknown = None  # `writes` has noted its fields as kept
             self._collect_unknown(entry, entry.loaded)
-        self.assign(entry, value)
+            entry.value = entry.codec.decode(entry.loaded.known)
+        complete(entry.value)
+        entry.is_assigned = True
         self.writes()
 
     def save_if_outdated(self, entry: Entry) -> bool:
@@ -301,6 +310,7 @@ class Entries:
                 elif entry.value is not _UNREAD and (text := self._text_to_save(entry, invalid)) is not None:
                     changed[name] = text
         if any(invalid.values()):
+            self.kept_violations = [each for violations in invalid.values() for each in violations or ()]
             unchanged = {entry for entry, violations in invalid.items() if violations is None}
             known = Counter(each.identity for each in self.stored_violations(unchanged))
             for entry, violations in invalid.items():

@@ -10,9 +10,9 @@ import msgspec
 from typed_raft.objects.rehearsal.differences import Comparison, taken
 from typed_raft.objects.rehearsal.effects import ABSENT, Finding, Kind
 from typed_raft.objects.values import shapes
-from typed_raft.objects.values.codec import Codec
 from typed_raft.objects.values.json_types import EACH
 from typed_raft.objects.values.unknown import Json
+from typed_raft.objects.values.violations import Violation
 from typed_raft.objects.versions.changes import Change, final_paths
 from typed_raft.objects.versions.migrations import Convert
 from typed_raft.objects.versions.schema import Field
@@ -68,11 +68,11 @@ def _may_be_secret(field: Field, changes: Sequence[Change], path: str) -> bool:
     )
 
 
-def violations_in(field: Field, codec: Codec, known: bytes) -> Iterator[Finding]:
+def violations_in(field: Field, violations: Sequence[Violation], known: bytes) -> Iterator[Finding]:
     """Yield the constraints that a value violates, by the paths of its parts."""
-    graph = field.graph
-    for violation in codec.violations(known):
-        path, part = "" if field.keys is None else f".{EACH}", msgspec.json.decode(known)
+    graph, whole = field.graph, msgspec.json.decode(known)
+    for violation in violations:
+        path, part = "" if field.keys is None else f".{EACH}", whole
         for wanted in violation.loc:
             steps = graph.steps(part, path := graph.home_of(part, path))
             if steps and steps[0][1] is None:  # the class of a union

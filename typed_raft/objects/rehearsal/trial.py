@@ -11,7 +11,6 @@ import msgspec
 from protocol.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, MethodCall
 from protocol.timers import FAILED, decode_timer
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.execution.entries import Entry
 from typed_raft.objects.execution.hashes import HashWithBacklog
 from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index
 from typed_raft.objects.execution.state import State
@@ -143,16 +142,16 @@ class _Trial:
         yield from self._stored.entries(placement.slot)
 
     def _try_value(self, placement: Placement, name: str, text: str | None) -> None:
+        """Read a value, note its effects, and replace it. A current one of only scalars can always be written back."""
         field, state, stopwatch = placement.field, self._calls.state(), _Stopwatch()
         key = None if field.keys is None else name
         try:
             entry = state.rehearse(placement, name, text)
             stopwatch.stop()
-            state.writes()
         except (ObjectError, TypeError) as error:
             self._refuse(field.name, "value", Reason.READ, error)
             return
-        loaded = entry.loaded
+        loaded, codec = entry.loaded, entry.codec
         assert loaded is not None
         if text is None:
             self._note(None, [Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))])
@@ -162,12 +161,13 @@ class _Trial:
                 self._note(key, changes_in(field, key, changes, (original, loaded.stored, loaded.known)))
             if stopwatch.is_slow(changes, original, key):
                 self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
-        try:
-            if entry.codec.has_constraints:
-                self._note(key, violations_in(field, entry.codec, loaded.known))
-            state.rehearse_replacement(entry, _copy_of(entry))
-        except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
-            self._refuse(field.name, "value", Reason.REPLACE, error)
+        if entry.must_save or codec.traits.records or codec.traits.may_be_deep or codec.has_constraints:
+            try:
+                state.rehearse_replacement(entry, _default_setter(codec))
+            except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
+                self._refuse(field.name, "value", Reason.REPLACE, error)
+            if state.kept_violations:
+                self._note(key, violations_in(field, state.kept_violations, loaded.known))
 
 
 class _Stopwatch:
@@ -207,17 +207,8 @@ def _parsed(text: str) -> Json:
     return ABSENT
 
 
-def _copy_of(entry: Entry) -> object:
-    """Return an equal value of new records, as their constructors or `replace` make them."""
-    assert entry.loaded is not None
-    copy = entry.codec.decode(entry.loaded.known)
-    if (set_defaults := _default_setter(entry.codec)) is not None:
-        set_defaults(copy)
-    return copy
-
-
 @cache
-def _default_setter(codec: Codec) -> Visit | None:
+def _default_setter(codec: Codec) -> Visit:
     """Plan the setting of the defaults that only a constructor sets, because they cannot be stored."""
 
     def action_for(of: JsonType) -> Visit | None:
@@ -225,4 +216,4 @@ def _default_setter(codec: Codec) -> Visit | None:
         wrong = {n: it for n, it in defaults.items() if isinstance(of, Record) and default_of(of, n) is None}
         return (lambda record: len([vars(record).setdefault(*each) for each in wrong.items()])) if wrong else None
 
-    return plan_visit(codec.type, action_for)
+    return plan_visit(codec.type, action_for) or (lambda _: 0)
