@@ -274,3 +274,19 @@ def test_advice_for_a_timer_is_never_to_deploy_the_refused_class():
     (old := Old.local()).release(7)
     (refusal,) = rehearsed(New.local(data_of=old))
     assert ("old parameters" in refusal.example, "deploy" in refusal.example) == (True, False)
+
+
+@pytest.mark.parametrize("vat", [(int, 21), int])
+def test_convert_must_state_the_former_default_if_a_record_lacks_its_field(vat):
+    second = record(total=int, fee=int, vat=(int, 19))
+    old = shop(holding(Order, Order(1, 0), Order(2, 0)), rows=Map[int, second])[1](
+        lambda it: it.rows.update({2: second(3, 0)})
+    )
+    third = record(total=int, fee=int, vat=vat)
+    (refusal,) = rehearsed(deployed(old, third, converting("rows.*.vat", int, int, abs)))
+    assert (refusal.place, refusal.reason, refusal.count) == ("Shop.rows.*.vat", "default", 2)
+    assert "add former_default=" in refusal.example
+    new = deployed(old, third, converting("rows.*.vat", int, int, abs, former_default=19))
+    assert (rehearsed(new), planned(new)) == ([], {("rows.*.vat", "converted"): 2})
+    old.migrate_object()
+    assert rehearsed(deployed(old, third, converting("rows.*.vat", int, int, abs))) == []

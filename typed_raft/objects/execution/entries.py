@@ -197,18 +197,15 @@ class Entries:
         hash_ = self.plain if keys is None else self._hash(placement.slot)
         self.entries[hash_.field][name] = entry = Entry(placement, name, text)
         self.value_of(entry)
-        if self._unknown:  # otherwise `rehearse_replacement` makes the same checks
-            self.writes()
         return entry
 
     def rehearse_replacement(self, entry: Entry, complete: Callable[[object], object]) -> None:
         """Raise what that command would if it assigned an equal value of new records. The call ends with that.
 
-        `complete` gives those records what only their constructors would.
+        That includes the checks of a value that is only read. `complete` gives the records what only their
+        constructors would.
         """
         if self._unknown and entry.loaded is not None:  # otherwise it makes no difference whether they are new
-            self._unknown = None  # `writes` has noted its fields as kept
-            self._collect_unknown(entry, entry.loaded)
             entry.value = entry.codec.decode(entry.loaded.known)
         complete(entry.value)
         entry.is_assigned = True

@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from protocol.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, MethodCall
-from protocol.timers import FAILED, decode_timer
+from protocol.timers import FAILED, TimerRecord, decode_timer
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import HashWithBacklog
 from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index
@@ -29,6 +29,7 @@ from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.changes import Change
 from typed_raft.objects.versions.schema import Schema
 from typed_raft.objects.versions.schema_record import Move, Placement, split_stamp
+from typed_raft.objects.versions.skips import Skip, noting_skips
 from typed_raft.objects.versions.stored_values import convert, load_entries
 from util.latin1 import to_text
 
@@ -90,11 +91,13 @@ class _Trial:
             if float(score) != float(FAILED):
                 self._rehearsal.timers += 1
                 self._rehearsal.on_value()
-                method, text, cause = predict(
-                    self._calls.state(), decode_timer(self._stored.get(TIMERS, timer)), decodes=True
-                )
-                if text:
-                    self._refuse(method, "timer", Reason.READ, cause, text)
+                self._try_timer(decode_timer(self._stored.get(TIMERS, timer)))
+
+    def _try_timer(self, record: TimerRecord) -> None:
+        with noting_skips() as skips:
+            method, text, cause = predict(self._calls.state(), record, decodes=True)
+        if not self._refuse_skips(skips, "timer") and text:
+            self._refuse(method, "timer", Reason.READ, cause, text)
 
     def _note(self, entry: str | None, found: Iterable[Finding]) -> None:
         for each in found:
@@ -103,6 +106,12 @@ class _Trial:
     def _refuse(self, path: str, unit: str, reason: Reason, error: Exception | None, text: str = "") -> None:
         first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text or str(error))
         self._rehearsal._refusals.add(first, error)
+
+    def _refuse_skips(self, skips: set[Skip], unit: str) -> bool:
+        """Count the first skip of each path. Return True if there is one: then an error may only be its consequence."""
+        for path, skip in {each.path: each for each in sorted(skips, reverse=True)}.items():
+            self._refuse(path, unit, Reason.DEFAULT, None, skip.advice)
+        return bool(skips)
 
     def _note_move(self, move: Move) -> None:
         """Count the values of a field of the class that is renamed, removed or no longer declared."""
@@ -135,7 +144,9 @@ class _Trial:
         stopwatch = _Stopwatch()
         (hash_ := state.hash_of(placement)).count()
         if isinstance(hash_, HashWithBacklog) and (text := state.plain.get(placement.slot)) is not None:
-            self._note(None, _changes_of_dict(placement, text, stopwatch))
+            with noting_skips() as skips:
+                self._note(None, _changes_of_dict(placement, text, stopwatch))
+            self._refuse_skips(skips, "value")
             for name in hash_.unmoved():
                 self._note(name, [Finding(placement.field.name, Kind.MOVED)])
                 yield name, hash_.get(name)
@@ -146,11 +157,15 @@ class _Trial:
         field, state, stopwatch = placement.field, self._calls.state(), _Stopwatch()
         key = None if field.keys is None else name
         try:
-            entry = state.rehearse(placement, name, text)
-            stopwatch.stop()
+            with noting_skips() as skips:
+                entry = state.rehearse(placement, name, text)
         except (ObjectError, TypeError) as error:
-            self._refuse(field.name, "value", Reason.READ, error)
+            if not self._refuse_skips(skips, "value"):
+                self._refuse(field.name, "value", Reason.READ, error)
             return
+        stopwatch.stop()
+        if skips:
+            self._refuse_skips(skips, "value")
         loaded, codec = entry.loaded, entry.codec
         assert loaded is not None
         if text is None:
