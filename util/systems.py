@@ -51,6 +51,12 @@ def drop_cached_pages(descriptor: int) -> None:
             os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def prefer_for_oom_kill() -> None:
+    """Make Linux kill this child process, and not its node, if memory runs out."""
+    with contextlib.suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
+
+
 def open_files_max() -> int:
     """Return the number of files that this process may have open."""
     if not is_posix():

@@ -1,6 +1,8 @@
 """The time limit of a request's scripts, and their isolation after a leader was lost."""
 
+import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -153,6 +155,18 @@ def test_a_script_whose_process_dies_changes_nothing_and_the_next_gets_a_new_pro
     assert batch.execute(retry("EVAL", script, "0", "now")) == f"-{CRASHED}\r\n"
     assert not batch.changes
     assert batch.execute(retry("EVAL", script, "0", "never")) == ":1\r\n"
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(sys.platform != "linux", reason="needs the OOM killer of Linux")
+def test_child_process_is_killed_first_if_memory_runs_out_and_its_idle_death_fails_no_script(runner) -> None:
+    batch = batch_of(runner)
+    assert batch.execute(retry("EVAL", "return 1", "0")) == ":1\r\n"
+    child = runner._isolated._child[0]
+    assert Path(f"/proc/{child.pid}/oom_score_adj").read_text("ascii") == "1000\n"
+    child.kill()
+    child.wait()
+    assert batch.execute(retry("EVAL", "return 2", "0")) == ":2\r\n"
 
 
 @pytest.mark.processes

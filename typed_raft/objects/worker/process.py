@@ -34,6 +34,7 @@ from typed_raft.objects.worker.channel import (
 from typed_raft.objects.worker.loading import digest_of, load_classes
 from typed_raft.objects.worker.sources import Sources
 from util.latin1 import encodable, to_text
+from util.systems import prefer_for_oom_kill
 
 IS_WORKER: Final = "_TYPED_RAFT_WORKER"
 """An environment variable that is set in the worker, where the user's module must not start another node."""
@@ -168,8 +169,7 @@ def main(descriptor: str, limit_s: str, option: str) -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     signal.alarm(LOAD_S)
     faulthandler.enable()
-    with suppress(OSError):  # if memory runs out, Linux kills this process before the node
-        Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
+    prefer_for_oom_kill()
     del sys.argv[1:]
     sources = Sources(dumped := sys.stdin.buffer.read())
     sys.meta_path.insert(0, sources)
