@@ -25,6 +25,9 @@ _CONTROL: Final = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 forge log lines or control a terminal.
 """
 
+_PRIORITIES: Final[dict[Level, int]] = {"critical": 2, "error": 3, "warning": 4, "info": 6}
+"""The syslog priorities, which systemd's journal takes from a prefix of each line, such as `<4>` (sd-daemon(3))."""
+
 
 class Log:
     """The log of one node. Logging works from any thread, and never blocks or raises."""
@@ -36,6 +39,7 @@ class Log:
             processors=[structlog.processors.add_log_level, structlog.processors.TimeStamper("iso", utc=True), render],
             wrapper_class=structlog.BoundLogger,
         ).bind()
+        self._is_journal: Final = _is_journal(descriptor)
         self.stream: Final = LogStream(descriptor, report=self._dropped)
 
     def bind(self, **fields: object) -> None:
@@ -63,11 +67,22 @@ class Log:
             os._exit(1)
 
     def _line(self, message: LogMessage) -> str:
-        return f"{getattr(self._renderer, message.level)(message.event, message=str(message), **message.fields)}\n"
+        text: str = getattr(self._renderer, message.level)(message.event, message=str(message), **message.fields)
+        prefix = f"<{_PRIORITIES[message.level]}>" if self._is_journal else ""
+        return "".join(f"{prefix}{line}\n" for line in text.split("\n"))
 
     def _dropped(self, count: int) -> str:
         text = f"Dropped {count} log lines: stderr was full or closed."
         return self._line(LogMessage("warning", "log.dropped", text, lines=count))
+
+
+def _is_journal(descriptor: int) -> bool:
+    """Return True if systemd has connected `descriptor` to its journal. A redirected child inherits the variable."""
+    try:
+        status = os.fstat(descriptor)
+    except OSError:
+        return False
+    return os.environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
 
 
 @contextlib.contextmanager

@@ -37,6 +37,26 @@ def pipe() -> Iterator[tuple[int, int]]:
     os.close(writing)
 
 
+def connect_to_journal(path: Path, monkeypatch) -> None:
+    path.touch()
+    monkeypatch.setenv("JOURNAL_STREAM", f"{path.stat().st_dev}:{path.stat().st_ino}")
+
+
+@pytest.mark.parametrize(("log_format", "lines"), [("text", 3), ("json", 1)])
+@pytest.mark.parametrize(
+    ("level", "prefix"), [("info", "<6>"), ("warning", "<4>"), ("error", "<3>"), ("critical", "<2>")]
+)
+def test_each_line_for_the_journal_begins_with_its_priority(tmp_path, monkeypatch, log_format, lines, level, prefix):
+    connect_to_journal(tmp_path / "log", monkeypatch)
+    text = logged(tmp_path, log_format, LogMessage(level, "node.failed", "Stopping.", exception="Traceback\n<7>Error"))
+    assert [line[:3] for line in text.splitlines()] == [prefix] * lines
+
+
+def test_redirected_log_of_a_service_has_no_priorities(tmp_path, monkeypatch) -> None:
+    connect_to_journal(tmp_path / "journal", monkeypatch)
+    assert json.loads(logged(tmp_path, "json", UNREACHABLE))["level"] == "warning"
+
+
 def test_text_log_line_has_a_utc_time_and_a_level(tmp_path: Path) -> None:
     line = logged(tmp_path, "text", UNREACHABLE)
     assert re.fullmatch(r"\d{4}-\d\d-\d\dT[\d:.]+Z WARNING Cannot reach node 0002: refused\.\n", line)
