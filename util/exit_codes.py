@@ -9,6 +9,8 @@ from util.presence import describe_file_error
 from util.secret_values import without_url_passwords
 
 REFUSED: Final = 2
+MUST_NOT_RUN: Final = 3
+"""The code of a node that must not run again with its data directory, so that a service manager need not retry."""
 INTERRUPTED: Final = 130
 """The shell's code for SIGINT."""
 PIPE_CLOSED: Final = 141

@@ -7,3 +7,7 @@ class ClusterError(Exception):
 
 class InUseError(ClusterError):
     """Another process has the node's port or its data directory."""
+
+
+class MustNotRunError(ClusterError):
+    """The data directory belongs to a node that is removed, quarantined, diverged or a copy."""

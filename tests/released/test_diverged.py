@@ -35,4 +35,4 @@ def test_auto_replace_leaves_the_directory_alone_even_if_it_is_damaged(tmp_path)
     options = "--address", addresses[0], "--cluster", ",".join(addresses), "--auto-replace"
     command = sys.executable, "-m", "typed_raft", "start", data, *options
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert (done.returncode, REFUSAL in done.stderr, contents()) == (2, True, before)
+    assert (done.returncode, REFUSAL in done.stderr, contents()) == (3, True, before)

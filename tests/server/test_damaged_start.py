@@ -113,11 +113,11 @@ def test_damaged_node_heals_with_tls_and_a_password(tmp_path):
         assert has_data(node)
 
 
-def refusal(node):
-    """Start the node, and return what it logs before it exits with 2."""
+def refusal(node, code=2):
+    """Start the node, and return what it logs before it exits with `code`."""
     logged = len(node.output)
     node.start()
-    until(lambda: node.exit_code == 2, "the node has not refused to start")
+    until(lambda: node.exit_code == code, "the node has not refused to start")
     return node.output[logged:]
 
 
@@ -128,7 +128,7 @@ def test_node_does_not_heal_what_is_no_damage(tmp_path):
         node.stop()
         alter(node, SPOIL)
         (marker := database_of(node).with_name("QUARANTINED")).touch()
-        assert "QUARANTINED" in refusal(node)
+        assert "QUARANTINED" in refusal(node, code=3)
         marker.unlink()
         alter(node, "PRAGMA user_version = 99")
         assert "version 99" in refusal(node)

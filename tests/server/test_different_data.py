@@ -46,7 +46,7 @@ def outvote(nodes: Nodes, odd: Node) -> str:
 
 def expect_quarantine(node: Node) -> None:
     until(lambda: not node.is_running, "the outvoted node still runs")
-    assert (node.wait(), "is quarantined and does not run" in node.output) == (2, True)
+    assert (node.wait(), "is quarantined and does not run" in node.output) == (3, True)
 
 
 def test_outvoted_node_stops_and_stays_reported_until_it_is_replaced(tmp_path: Path) -> None:

@@ -53,7 +53,7 @@ def test_copy_of_a_member_exits_and_does_not_start_again_while_the_original_is_d
         until(lambda: all(original.name in nodes.standing(node) for node in peers))
         for _ in range(2):
             copy.start()
-            assert copy.wait() == 2
+            assert copy.wait() == 3
             assert f"was already running at {original.name}." in copy.output
             copy.kill()
             original.stop()

@@ -224,9 +224,9 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
         client.set("since", "3")
 
     stopped = operator.spawn(lines[2], "NEW_DIR")
-    assert (stopped.wait(), len([*tmp_path.glob("data2/*/DIVERGED")])) == (2, 1)
+    assert (stopped.wait(), len([*tmp_path.glob("data2/*/DIVERGED")])) == (3, 1)
     refused = operator.spawn(lines[2], "NEW_DIR")
-    assert (refused.wait(), " serves " in refused.output) == (2, False)
+    assert (refused.wait(), " serves " in refused.output) == (3, False)
     assert "NEW_DIR" in operator.run("recover data2 --yes", 2)
 
     operator.run(printed(RESCUE_REMOVED, stopped.output).replace("NEW_DIR", "rescued"))

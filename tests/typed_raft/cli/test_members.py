@@ -48,9 +48,9 @@ def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
     assert "Node 0002 was removed from the cluster and is shutting down." in second.output
     (second.directory / "0002" / REMOVED).unlink()  # as if it had not heard of its removal yet
     second.run("--cluster", f"{first.name},{second.name}", "--auto-replace")
-    assert (second.wait(), "ERROR   Node 0002 was removed from the cluster and" in second.output) == (2, True)
+    assert (second.wait(), "ERROR   Node 0002 was removed from the cluster and" in second.output) == (3, True)
     second.run()
-    assert (second.wait(), "lacks all later writes" in second.output) == (2, True)
+    assert (second.wait(), "lacks all later writes" in second.output) == (3, True)
     nodes.all[1] = Node(second.directory, second.endpoint)  # the exit code is no crash
 
 
