@@ -17,6 +17,7 @@ from tests.harness.namespaces import namespaces_available
 from tests.harness.pods import variables_of
 from typed_raft.cli import archive, proxy, start_options
 from typed_raft.cli.configuration import parse_settings, unknown_variables
+from util.exit_codes import MUST_NOT_RUN, REFUSED
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 
@@ -92,21 +93,36 @@ def test_proxy_unit_reads_only_public_files_and_those_that_systemd_passes_to_it(
 def test_unit_with_a_disk_is_restarted_after_any_number_of_failed_starts(name) -> None:
     settings = dict(unit(name))
     assert settings["Restart"] in {"on-failure", "always"}
-    assert (settings["StartLimitIntervalSec"], settings.get("RestartPreventExitStatus")) == ("0", None)
+    assert settings["StartLimitIntervalSec"] == "0"
+    assert str(REFUSED) not in settings.get("RestartPreventExitStatus", "").split()
+
+
+def test_node_unit_outlives_a_killed_child_and_fails_if_the_node_must_not_run() -> None:
+    settings = dict(unit("typed-raft.service"))
+    assert (settings["OOMPolicy"], settings["RestartPreventExitStatus"]) == ("continue", str(MUST_NOT_RUN))
+    assert settings["Restart"] == "always", "a running node that is removed exits with 0"
+
+
+@pytest.mark.parametrize("name", ["typed-raft-proxy.service", "typed-raft-archive.service"])
+def test_client_unit_stops_before_the_node_and_has_all_of_its_sandbox(name) -> None:
+    assert "typed-raft.service" in dict(unit(name))["After"].split()
+    node = unit("typed-raft.service")
+    assert set(node[node.index(("NoNewPrivileges", "yes")) :]) <= set(unit(name))
 
 
 def test_node_and_archiver_accept_the_options_of_their_units() -> None:
     node, archiver = (dict(unit(each))["ExecStart"] for each in ("typed-raft.service", "typed-raft-archive.service"))
     parsed, _ = parse_settings(start_options.parser(), shlex.split(node.replace("/etc/typed-raft", str(DEPLOY)))[2:])
     assert (parsed.cluster, parsed.auto_replace) == ("db1:7001,db2:7001,db3:7001", True)
-    assert parse_settings(archive._parser(), shlex.split(archiver)[2:])[0].keep
+    parsed, _ = parse_settings(archive._parser(), shlex.split(archiver.replace("/etc/typed-raft", str(DEPLOY)))[2:])
+    assert (parsed.archive, parsed.tls) == ("/var/lib/typed-raft-archive", DEPLOY / "authority.pem")
 
 
 @pytest.mark.processes
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
 def test_systemd_accepts_the_units(tmp_path) -> None:
     for each in (*DEPLOY.glob("*.service"), *DEPLOY.glob("*.socket")):
-        (tmp_path / each.name).write_text(each.read_text().replace("/opt/typed-raft/bin/typed-raft", sys.executable))
+        (tmp_path / each.name).write_text(each.read_text().replace("/usr/local/bin/typed-raft", sys.executable))
     done = subprocess.run(("systemd-analyze", "verify", *tmp_path.iterdir()), capture_output=True, check=False)
     assert (done.returncode, b"typed-raft" in done.stderr) == (0, False), done.stderr
 

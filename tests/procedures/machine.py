@@ -13,7 +13,7 @@ from tests.harness.nodes import ROOT, until
 NODE, PROXY, ARCHIVER = "typed-raft", "typed-raft-proxy", "typed-raft-archive"
 TIMEOUT_S = 120
 _SYSTEM_PATH = re.compile(r"(?<![\w/.])(?=/(etc|opt|var/lib|usr/local|backups)/)")
-_FOLDERS = ("etc/ssl", "etc/systemd/system", "home/deploy", "opt/typed-raft/bin", "run", "usr/local/bin", "var/lib")
+_FOLDERS = ("etc/ssl", "etc/systemd/system", "home/deploy", "environment/bin", "opt", "run", "usr/local/bin", "var/lib")
 
 
 class Machine:
@@ -31,7 +31,7 @@ class Machine:
             if each.suffix in {".service", ".socket", ".toml"}:
                 (self.home / "deploy" / each.name).write_text(self._local(each.read_text()))
         for name, script in {"pip": ":", "typed-raft": f'exec "{sys.executable}" -m typed_raft "$@"'}.items():
-            program = root / "opt/typed-raft/bin" / name
+            program = root / "environment/bin" / name
             program.write_text(f"#!/bin/sh\n{script}\n")
             program.chmod(0o755)
 
@@ -68,6 +68,12 @@ class Machine:
 
     def is_running(self, service: str = NODE) -> bool:
         return (self.root / "run" / f"{service}.pid").exists()
+
+    def environment_of(self, service: str) -> Path:
+        """Return the folder from which a running service was started."""
+        pid = int((self.root / "run" / f"{service}.pid").read_text())
+        variables = Path(f"/proc/{pid}/environ")
+        return Path(until(lambda: re.search(r"INSTALLED_IN=([^\0]+)", variables.read_text()), "it has not begun")[1])
 
     def log(self, service: str = NODE) -> str:
         """Return the output of all runs of a service."""

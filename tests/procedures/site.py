@@ -27,6 +27,8 @@ from typed_raft.admin.status import ClusterStatus
 from typed_raft.admin.waiting import wait_until_healthy
 from typed_raft.archive.catalog import open_catalog
 
+ARCHIVE = "/var/lib/typed-raft-archive"
+DEPLOY = "../deploy/README.md"
 NAMES = ("db1", "db2", "db3", "db4")
 PROGRAMS = ("bash", "ip", "nsenter", "openssl", "redis-cli")
 CREDENTIALS = {"TYPED_RAFT_TLS": "/etc/typed-raft", "TYPED_RAFT_PASSWORD_FILE": "/etc/typed-raft/password"}
@@ -44,7 +46,7 @@ class Site:
         self.certificates = directory / "certificates"
         self.password = network.password
         """The password with which the client and the checks log in."""
-        self.archive = "/var/lib/typed-raft-archive"
+        self.archive = ARCHIVE
 
     def install_credentials(self, machine: Machine) -> None:
         """Give a machine its certificate from the site's own CA."""
@@ -54,7 +56,8 @@ class Site:
     def install_node(self, machine: Machine) -> None:
         """Install and start the systemd unit."""
         shutil.copytree(self.certificates / machine.name, machine.home / machine.name)
-        machine.run(block("../deploy/README.md", "useradd").replace("db1/", f"{machine.name}/"))
+        machine.run(block(DEPLOY, "useradd"))
+        machine.run(block(DEPLOY, "db1/* deploy/node.toml").replace("db1/", f"{machine.name}/"))
 
     def invite(self, machine: Machine, options: str = "") -> None:
         """Add a node to a `--secure` cluster."""
@@ -70,8 +73,8 @@ class Site:
             f"cp {credentials}/{{authority.pem,password}} .; install -Dt /etc/typed-raft authority.pem password"
         )
         self.wait()
-        self.app.run(block("../deploy/README.md", "cp deploy/typed-raft-proxy.service"))
-        self.app.run(f"cp deploy/{ARCHIVER}.service /etc/systemd/system/; systemctl enable --now {ARCHIVER}")
+        for part in "useradd", "enable --now typed-raft-proxy", "enable --now typed-raft-archive":
+            self.app.run(block(DEPLOY, part))
         self.app.wait_for_log("serves clients", PROXY)
         self.client = Counter(self.proxy)
         self.client.check()
@@ -123,7 +126,8 @@ class Site:
             self.wait_for_archive()
             yield
         self.wait()
-        self.app.run(f"systemctl stop {ARCHIVER}; rm -r {self.archive}; systemctl start {ARCHIVER}")
+        self.app.run(line(DEPLOY, f"systemctl stop {ARCHIVER}"))
+        self.app.run(block(DEPLOY, f"{ARCHIVE}.old").replace(ARCHIVE, self.archive))
         self.wait_for_archive()  # a new archiver exits if it reaches no node
 
     def check_afterwards(self) -> None:

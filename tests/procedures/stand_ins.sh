@@ -35,6 +35,8 @@ load() {
 systemctl() {
   local name=${*: -1}
   case $1 in
+    daemon-reload) for name in $(basename -s .service "$MACHINE"/etc/systemd/system/*.service); do load "$name"; done ;;
+    try-restart) for name in "${@:2}"; do [ ! -e "$MACHINE/run/$name.pid" ] || systemctl restart "$name"; done ;;
     enable) load "$name" && launch "$name" ;;
     start) launch "$name" ;;
     stop) end "$name" TERM ;;
@@ -46,7 +48,7 @@ systemctl() {
 
 # A command that runs until it is stopped becomes a service, as if it had a terminal of its own.
 typed-raft() {
-  local name program=$MACHINE/opt/typed-raft/bin/typed-raft
+  local name program=$MACHINE/environment/bin/typed-raft
   case $1 in
     start) name=typed-raft ;;
     archive | proxy | watch) name=typed-raft-$1 ;;
@@ -68,5 +70,10 @@ install() {
 
 runuser() { "${@:4}"; }
 useradd() { :; }
-python3.14() { [ "$2" = venv ] && { [ -e "$3" ] || cp -RL "$MACHINE/opt/typed-raft" "$3"; }; }
-editor() { sed -i "s/^address = \"db1/address = \"${MACHINE##*/}/" "$1"; }
+editor() { sed -i "s/^address = \"db1:7001\"/address = \"${MACHINE##*/}:7001\"/" "$1"; }
+
+# As with a real environment, the command knows its folder by the path that it had at the installation.
+python3.15() {
+  [ "$2" = venv ] && mkdir -p "$3" && cp -R "$MACHINE/environment/bin" "$3" &&
+    sed -i "1a export INSTALLED_IN=$3" "$3/bin/typed-raft"
+}

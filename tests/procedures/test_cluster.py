@@ -87,7 +87,7 @@ def test_moving_all_nodes_at_once(site: Site) -> None:
         for number, node in enumerate(site.nodes):
             node.run(f"typed-raft start data --address {node.address} --join {site.nodes[number - 1].address}")
         logged = len(site.app.log("typed-raft-proxy"))
-        site.app.run("sed -i s/:7001/:7002/g /etc/typed-raft/proxy.toml /etc/systemd/system/typed-raft-archive.service")
+        site.app.run("sed -i s/:7001/:7002/g /etc/typed-raft/proxy.toml /etc/typed-raft/archive.toml")
         site.app.run("systemctl enable --now typed-raft-proxy; systemctl enable --now typed-raft-archive")
         site.app.run("typed-raft status --wait db1:7002")
         site.app.wait_for_log("serves clients", "typed-raft-proxy", after=logged)
