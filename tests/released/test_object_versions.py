@@ -102,6 +102,20 @@ def test_stored_record_remembers_the_class_of_its_values_and_the_default_of_an_a
     assert table_of(box | seat, "objects_6.tar.xz").rows[1] == seat(5)
 
 
+def test_stored_timer_remembers_the_class_of_its_argument():
+    box = make_dataclass("Box", [("price", int)])
+
+    class Mixed(Replicated):
+        seats: Map[int, box | Seat]
+
+        @command
+        def expire(self, number: int, seat: box | Seat) -> None:
+            self.seats[number] = seat
+
+    (hall := opened(Mixed, "objects_7.tar.xz")[0]).advance_time(0)
+    assert hall.seats[1] == Seat(7)
+
+
 @pytest.mark.parametrize("mapping", dict.fromkeys(DICTS))
 def test_migration_reaches_into_a_frozendict_whose_contents_were_not_recorded(mapping):
     table = table_of(mapping[str, Seat], "objects_frozendict.tar.xz", Convert("rows.*.*.price", to_cents))

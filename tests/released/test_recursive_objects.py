@@ -50,9 +50,8 @@ def test_call_has_the_digest_of_release_1_1_0():
 
 def storing_timers(form):
     """Return a context in which commands store timers in the long form of release 1.1.0 (0), or as usual (1)."""
-    return patch.object(
-        StatedVersion, "for_timer", StatedVersion.for_timer if form else property(lambda it: it.timer_forms[0])
-    )
+    forms = StatedVersion.timer_forms
+    return patch.object(StatedVersion, "timer_forms", forms if form else property(lambda it: forms.__get__(it)[:1]))
 
 
 def test_timer_is_folded_and_neither_that_form_nor_the_long_one_needs_a_comparison(monkeypatch):

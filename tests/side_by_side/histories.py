@@ -17,7 +17,8 @@ RUNS = {
 }
 """The releases of the leader and of the caller at each step: old or new."""
 
-_ERROR = re.compile(r'"error":"(\\.|[^"])*"')
+_IGNORED = re.compile(r'"error":"(\\.|[^"])*"|,"classes":\{("\w+":\{[^{}]*\},?)+\}')
+"""The parts of a timer that may differ: its error, and the names of its classes, which release 2.1.0 does not store."""
 _START = datetime(2030, 1, 1, tzinfo=UTC)
 
 
@@ -69,11 +70,11 @@ def _attempt(function, *arguments):
 
 
 def _stored(hashes):
-    """Return the schema record and the other data, without the timers' random IDs and the texts of their errors."""
+    """Return the schema record and the other data, without the timers' random IDs and their `_IGNORED` parts."""
     data = {name: dict(entries) for name, entries in hashes.items()}
     record, due = data.get("", {}).pop("$schema", None), data.pop("$due", {})
     timers = data.pop("$timers", {})
-    data["$timers"] = sorted((_ERROR.sub("", entry), due.get(timer)) for timer, entry in timers.items())
+    data["$timers"] = sorted((_IGNORED.sub("", entry), due.get(timer)) for timer, entry in timers.items())
     return record, {name: entries for name, entries in data.items() if entries}
 
 

@@ -102,3 +102,18 @@ def test_advice_never_removes_a_field_that_is_still_declared(value, migration, a
         migrated(value, None, migration)
     assert "Remove of" not in str(raised.value)
     assert "fee_cents')" not in str(raised.value).partition("not declared")[2]
+
+
+def test_class_that_joins_may_have_a_converted_fields_name_with_another_type():
+    def to_text(fee: int) -> str:
+        return str(fee)
+
+    texts = make_dataclass("Charge", [("amount", int), ("fee", str)])
+    table = migrated(texts | Refund, migrated(OLD, None).set(1, OLD(5, 3)), Convert("rows.*.fee", to_text))
+    assert dict(table.set(2, Refund(4)).object.rows) == {1: texts(5, "3"), 2: Refund(4)}
+
+
+def test_migration_of_the_class_that_has_joined_leaves_the_records_from_before_the_union():
+    table = migrated(OLD | Refund, migrated(OLD, None).set(1, OLD(5, 3))).set(2, Refund(4))
+    converted = migrated(OLD | Refund, table, Convert("rows.*.<Refund>.fee", to_cents))
+    assert dict(converted.object.rows) == {1: OLD(5, 3), 2: Refund(400)}

@@ -17,7 +17,7 @@ A renamed field keeps its first name, and a new field that reuses the name gets 
 object's keys together, because the entries `$schema` and `$migration` in the first describe them all. `$schema` also
 has a `Map`'s `former_keys` and `$literal` values, the `classes` of records outside unions, and digests of the
 `defaults` of added fields. It describes each class of a recursive type with over 1,000 paths only once, as timers do.
-Values are JSON:
+A timer also has the `classes` of the records in its arguments. Values are JSON:
 
 | Value | JSON |
 |---|---|

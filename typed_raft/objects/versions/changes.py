@@ -57,8 +57,8 @@ class Change(NamedTuple):
     """The declared class that has the changed field."""
     may_skip: bool = False
     """True if a record without the field needs no `Convert`: the field has no default, or is removed later."""
-    defaulted: Collection[int] = ()
-    """The indexes of the path's segments for records around that field, whose defaults therefore contain it."""
+    defaulted: int = 0
+    """The number of segments before that field's own that are always records, so that their defaults contain it."""
 
     @property
     def taken(self) -> Shape:
@@ -71,6 +71,23 @@ class Change(NamedTuple):
         """The paths that the migration names, and those of its function's parameter."""
         path = self.migration._inside
         return {*self.taken, *(path.rsplit(".", up)[0] for up in range(path.count(".")))}
+
+    @property
+    def named_unions(self) -> list[str]:
+        """The paths of the unions of which the migration's path names a class."""
+        path = self.migration._inside
+        return [path[: each.start()] for each in re.finditer(r"\.<", path)]
+
+    @property
+    def inferred_classes(self) -> set[str]:
+        """The segments for classes that the path has gained since it was written."""
+        segments = {each for each in self.migration._segments if each.startswith("<")}
+        return segments.difference(self.migration._written.split("."))
+
+    @property
+    def may_change_fields(self) -> bool:
+        """True if a record may have other fields afterwards."""
+        return not isinstance(self.migration, Convert) or bool(self.migration._codecs[0].traits.records)
 
     @property
     def _makes_union(self) -> bool:
@@ -287,8 +304,8 @@ class Change(NamedTuple):
         if not isinstance(migration, Convert) or f"{path}.{KEY}" in graph.shape:
             return record
         name = migration._segments[depth]
-        if depth < len(migration._segments) - 1:
-            if depth in self.defaulted:
+        if inner := len(migration._segments) - 1 - depth:
+            if inner <= self.defaulted:
                 note_skip(self.number, migration, name)
         elif migration._has_default:
             record[name] = self._replace(only_checks=False)._convert(msgspec.json.decode(migration._encoded_default))

@@ -11,7 +11,7 @@ from typed_raft.objects.values import shapes
 from typed_raft.objects.values.graphs import Graph, Shape
 from typed_raft.objects.values.json_types import JsonType, Record
 from typed_raft.objects.versions.changes import Change, final_paths, renamed_path
-from typed_raft.objects.versions.migrations import Convert, Remove, Rename
+from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename
 
 _HIDDEN = ["hidden"]
 """The kinds at a path whose former contents the declared type does not show, because of a `Convert` or a `Remove`."""
@@ -35,6 +35,8 @@ def followed(changes: Sequence[Change], types: Sequence[tuple[str, JsonType]]) -
             paths = [f"{each}.{last}" for each in holders]
         else:
             paths = list(_spellings(migration._segments, shape, names))
+            if len(paths) > 1:  # a class that has joined since may have a field of that name, with another type
+                paths = [each for each in paths if _has_result(migration, each, shape)] or paths
         for path in reversed(paths or [migration._inside]):
             found.append(change._replace(migration=migration._respelled(path)))
             if isinstance(migration, Rename):
@@ -44,6 +46,13 @@ def followed(changes: Sequence[Change], types: Sequence[tuple[str, JsonType]]) -
             elif paths:
                 shape = shapes.without(shape, path) | {path: _HIDDEN}
     return found[::-1]
+
+
+def _has_result(migration: Migration, path: str, shape: Shape) -> bool:
+    """Return False if a shape has another type at a path than the one that a `Convert` returns."""
+    if not isinstance(migration, Convert) or shape.get(path, _HIDDEN) == _HIDDEN:
+        return True
+    return not shapes.conflict({path: shapes.shape_of(migration._codecs[1].type)[""]}, shape, "", of_keys=True)
 
 
 def _spellings(segments: Sequence[str], shape: Shape, names: Mapping[str, str], at: str = "") -> Iterator[str]:
@@ -75,7 +84,7 @@ def with_classes(
         holders = [] if is_hidden else holders
         found.append(
             change._replace(
-                defaulted=_defaulted(change.migration._segments, paths[0], shape) if holders else (),
+                defaulted=_records_above(paths[0], shape) if holders else 0,
                 is_pinned=any(each.is_pinned for each in declared if each.number == change.number),
                 classes=() if is_hidden else {f"<{each.name_in_union}>" for each in around},
                 has_joined=any(path.count("<") > change.migration._written.count("<") for path in paths),
@@ -90,11 +99,8 @@ def with_classes(
     return found
 
 
-def _defaulted(segments: Sequence[str], path: str, shape: Shape) -> list[int]:
-    """Return the indexes of the last segments that are always records. `path` is their declared spelling."""
-    found = []
-    for index in reversed(range(len(segments) - 1)):
-        if shape.get(path := path.rpartition(".")[0]) != ["record"] or segments[index].startswith("<"):
-            break
-        found.append(index)
-    return found
+def _records_above(path: str, shape: Shape) -> int:
+    """Return the number of fields in a row above a path that always hold a record."""
+    outer = path.rpartition(".")[0]
+    is_record = outer and shape.get(outer) == ["record"] and not outer.endswith(">")
+    return 1 + _records_above(outer, shape) if is_record else 0
