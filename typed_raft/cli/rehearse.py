@@ -115,7 +115,7 @@ def main(arguments: list[str]) -> int:
 
 def _lines_of(effect: Effect, *, with_values: bool) -> Iterator[str]:
     sign, words = _EFFECTS[effect.kind]
-    what = f"{counted(effect.count, 'value')} {words.format(effect.detail)}"
+    what = f"{counted(effect.count, 'value')}{' in timers' * (effect.unit == 'timer')} {words.format(effect.detail)}"
     where = effect.key if effect.entry is None else f"{effect.key}, key {effect.entry:.100}"
     yield f"{sign} {effect.place}: {what}, for example in {where}"
     if with_values and (effect.before or effect.after):

@@ -94,6 +94,7 @@ def rehearsed(shop):
     return rehearsal_of(shop).refusals
 
 
-def planned(shop):
-    """Return the counts of a rehearsal's plan, by path and kind."""
-    return {(each.place.partition(".")[2], each.kind): each.count for each in rehearsal_of(shop).effects}
+def planned(shop, unit="value"):
+    """Return the counts of a rehearsal's plan for the stored values or the timers, by path and kind."""
+    effects = (each for each in rehearsal_of(shop).effects if each.unit == unit)
+    return {(each.place.partition(".")[2], each.kind): each.count for each in effects}

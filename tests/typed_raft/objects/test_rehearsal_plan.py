@@ -290,3 +290,42 @@ def test_convert_must_state_the_former_default_if_a_record_lacks_its_field(vat):
     assert (rehearsed(new), planned(new)) == ([], {("rows.*.vat", "converted"): 2})
     old.migrate_object()
     assert rehearsed(deployed(old, third, converting("rows.*.vat", int, int, abs))) == []
+
+
+def test_plan_has_the_arguments_of_timers():
+    def shop_of(kind, word, *migrations):
+        class Shop(Replicated, migrations=migrations):
+            rows: Map[int, kind]
+
+            @command
+            def remind(self, order: kind, days: int = 1) -> None:
+                self.call_later(60, self.remind, order)
+
+            @command
+            def pay(self, amount: int, code: word) -> None:
+                self.call_later(60, self.pay, amount, code)
+
+        return Shop
+
+    def to_cents(amount: int) -> int:
+        return 100 * amount
+
+    def hide(code: str) -> SecretStr:
+        return SecretStr(code)
+
+    (old := shop_of(Order, str).local()).remind(Order(1, 5))
+    old.pay(2, "hunter2")
+    assert planned(old, "timer") == {("remind(days)", "filled"): 1}
+    convert = Convert("rows.*.total", to_cents, affects={"pay": {"amount": to_cents, "code": hide}})
+    steps = convert, Rename("rows.*.total", "cents"), Remove("rows.*.fee")
+    new = shop_of(record(cents=int, vat=(int, 21)), SecretStr, *steps).local(data_of=old)
+    assert rehearsed(new) == []
+    assert {(each.place, each.kind, each.before, each.after) for each in rehearsal_of(new).effects} == {
+        ("Shop.pay(amount)", "converted", "2", "200"),
+        ("Shop.pay(code)", "converted", "**********", "**********"),
+        ("Shop.remind(days)", "filled", None, None),
+        ("Shop.remind(order).cents", "converted", "1", "100"),
+        ("Shop.remind(order).fee", "dropped", "5", None),
+        ("Shop.remind(order).total", "renamed", None, None),
+        ("Shop.remind(order).vat", "filled", None, "21"),
+    }

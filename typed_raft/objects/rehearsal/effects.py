@@ -38,7 +38,7 @@ class Kind(StrEnum):
 
 
 class Finding(NamedTuple):
-    """An effect on one part of one value, or on `count` of them. `path` starts with the name of a field."""
+    """An effect on one part of one value, or on `times` of them. `path` starts with the name of a field."""
 
     path: str
     kind: Kind
@@ -48,7 +48,7 @@ class Finding(NamedTuple):
     """The new name, or the message of the violation."""
     is_secret: bool = False
     """True if the values must be masked even if neither has the mark of a secret."""
-    count: int = 1
+    times: int = 1
 
 
 @dataclass
@@ -57,6 +57,8 @@ class Effect:
 
     place: str
     kind: Kind
+    unit: str
+    """'value', or 'timer' for a part of a timer's arguments."""
     detail: str
     key: str
     entry: str | None
@@ -76,16 +78,17 @@ class Effects:
     def __iter__(self) -> Iterator[Effect]:
         return (self._found[each] for each in sorted(self._found))
 
-    def add(self, label: str, key: str, entry: str | None, found: Finding) -> None:
+    def add(self, label: str, key: str, entry: str | None, unit: str, found: Finding) -> None:
         """Count a finding in an object of the class `label`. `key` and `entry` are Latin-1 text."""
         place = f"{label}.{found.path}"
         if (place, found.kind) not in self._found:
             self._lines[field := f"{label}.{found.path.partition('.')[0]}"] += 1
             place = place if self._lines[field] <= _EFFECTS_MAX else field
         if (effect := self._found.get((place, found.kind))) is None:
-            effect = Effect(place, found.kind, found.detail, to_text(key), entry and to_text(entry), *_shown(found))
+            example = to_text(key), entry and to_text(entry), *_shown(found)
+            effect = Effect(place, found.kind, unit, found.detail, *example)
             self._found[place, found.kind] = effect
-        effect.count += found.count
+        effect.count += found.times
 
 
 def _shown(found: Finding) -> tuple[str | None, str | None]:

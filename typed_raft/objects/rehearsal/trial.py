@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cache
 from typing import Final
 
 import msgspec
@@ -15,16 +14,13 @@ from typed_raft.objects.execution.hashes import HashWithBacklog
 from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.rehearsal.effects import ABSENT, Effect, Effects, Finding, Kind
-from typed_raft.objects.rehearsal.findings import changes_in, violations_in
+from typed_raft.objects.rehearsal.findings import changes_in, changes_in_timer, violations_in
 from typed_raft.objects.rehearsal.refusals import Reason, Refusal, Refusals
 from typed_raft.objects.rehearsal.stored import Calls, StoredObject
 from typed_raft.objects.replicated import Replicated, schema_of
-from typed_raft.objects.timers import predict
-from typed_raft.objects.values.codec import Codec
-from typed_raft.objects.values.defaults import default_of
-from typed_raft.objects.values.json_types import EACH, JsonType, Record
-from typed_raft.objects.values.records import class_defaults
-from typed_raft.objects.values.search import Visit, plan_visit
+from typed_raft.objects.timers import ReadArguments, predict
+from typed_raft.objects.values.defaults import constructor_defaults
+from typed_raft.objects.values.json_types import EACH
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.changes import Change
 from typed_raft.objects.versions.schema import Schema
@@ -95,13 +91,16 @@ class _Trial:
 
     def _try_timer(self, record: TimerRecord) -> None:
         with noting_skips() as skips:
-            method, text, cause = predict(self._calls.state(), record, decodes=True)
+            method, text, cause = predict(self._calls.state(), record, read := ReadArguments({}, {}))
+        if not text:
+            found = changes_in_timer(method, self._schema.methods[method], bytes(record.arguments), read)
+            self._note(None, found, "timer")
         if not self._refuse_skips(skips, "timer") and text:
             self._refuse(method, "timer", Reason.READ, cause, text)
 
-    def _note(self, entry: str | None, found: Iterable[Finding]) -> None:
+    def _note(self, entry: str | None, found: Iterable[Finding], unit: str = "value") -> None:
         for each in found:
-            self._rehearsal._effects.add(self._schema.label, self._key, entry, each)
+            self._rehearsal._effects.add(self._schema.label, self._key, entry, unit, each)
 
     def _refuse(self, path: str, unit: str, reason: Reason, error: Exception | None, text: str = "") -> None:
         first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text or str(error))
@@ -121,10 +120,10 @@ class _Trial:
             backlog = _parsed(plain) if move.is_map else None
             count, text = count + (len(backlog) if isinstance(backlog, dict) else 1), text or plain
         if text is not None and move.new_name not in {"", move.name}:
-            self._note(entry, [Finding(move.name, Kind.RENAMED, detail=move.new_name, count=count)])
+            self._note(entry, [Finding(move.name, Kind.RENAMED, detail=move.new_name, times=count)])
         if text is not None and not move.is_declared:
             kind = Kind.HIDDEN if move.new_name else Kind.DROPPED
-            self._note(entry, [Finding(move.new_name or move.name, kind, _parsed(text), count=count)])
+            self._note(entry, [Finding(move.new_name or move.name, kind, _parsed(text), times=count)])
 
     def _try_field(self, field: str) -> None:
         placement = (state := self._calls.state()).placement(field)
@@ -156,13 +155,13 @@ class _Trial:
         """Read a value, note its effects, and replace it. A current one of only scalars can always be written back."""
         field, state, stopwatch = placement.field, self._calls.state(), _Stopwatch()
         key = None if field.keys is None else name
-        try:
-            with noting_skips() as skips:
+        with noting_skips() as skips:
+            try:
                 entry = state.rehearse(placement, name, text)
-        except (ObjectError, TypeError) as error:
-            if not self._refuse_skips(skips, "value"):
-                self._refuse(field.name, "value", Reason.READ, error)
-            return
+            except (ObjectError, TypeError) as error:
+                if not self._refuse_skips(skips, "value"):
+                    self._refuse(field.name, "value", Reason.READ, error)
+                return
         stopwatch.stop()
         if skips:
             self._refuse_skips(skips, "value")
@@ -173,12 +172,14 @@ class _Trial:
         else:
             stamp, original = split_stamp(text.encode("latin-1"))
             if (changes := placement.reading(stamp).changes) or original != loaded.known:
-                self._note(key, changes_in(field, key, changes, (original, loaded.stored, loaded.known)))
+                self._note(
+                    key, changes_in(field.name, field.graph, key, changes, (original, loaded.stored, loaded.known))
+                )
             if stopwatch.is_slow(changes, original, key):
                 self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
         if entry.must_save or codec.traits.records or codec.traits.may_be_deep or codec.has_constraints:
             try:
-                state.rehearse_replacement(entry, _default_setter(codec))
+                state.rehearse_replacement(entry, constructor_defaults(codec.type))
             except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
                 self._refuse(field.name, "value", Reason.REPLACE, error)
             if state.kept_violations:
@@ -211,7 +212,8 @@ def _changes_of_dict(placement: Placement, text: str, stopwatch: _Stopwatch) -> 
     new_stamp, entries = load_entries(placement, text)
     if new_stamp != stamp:
         changes = [each for each in placement.reading(stamp).changes if each.number <= int(new_stamp)]
-        yield from changes_in(placement.field, None, changes, (original, after := msgspec.json.encode(entries), after))
+        forms = original, *[msgspec.json.encode(entries)] * 2
+        yield from changes_in(placement.field.name, placement.field.graph, None, changes, forms)
         if stopwatch.is_slow(changes, original, None):
             yield Finding(placement.field.name, Kind.SLOW)
 
@@ -220,15 +222,3 @@ def _parsed(text: str) -> Json:
     with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # no class reads this value any more
         return msgspec.json.decode(split_stamp(text.encode("latin-1"))[1])
     return ABSENT
-
-
-@cache
-def _default_setter(codec: Codec) -> Visit:
-    """Plan the setting of the defaults that only a constructor sets, because they cannot be stored."""
-
-    def action_for(of: JsonType) -> Visit | None:
-        defaults = class_defaults(of.cls) if isinstance(of, Record) else {}
-        wrong = {n: it for n, it in defaults.items() if isinstance(of, Record) and default_of(of, n) is None}
-        return (lambda record: len([vars(record).setdefault(*each) for each in wrong.items()])) if wrong else None
-
-    return plan_visit(codec.type, action_for) or (lambda _: 0)

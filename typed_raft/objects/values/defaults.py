@@ -15,7 +15,7 @@ from typed_raft.objects.values.records import (
     is_constant,
     is_pydantic,
 )
-from typed_raft.objects.values.search import Visit
+from typed_raft.objects.values.search import Visit, plan_visit
 from typed_raft.objects.values.time_classes import encode_json
 
 
@@ -72,3 +72,19 @@ def copied_defaults(record: Record) -> Iterator[str]:
                 differs(default, stored[0]) or not (is_copied or _is_immutable(default))
             ):
                 yield key
+
+
+@cache
+def constructor_defaults(root: JsonType) -> Visit:
+    """Plan the setting of the defaults that cannot be stored. A constructor sets them, but decoding does not."""
+    return plan_visit(root, _unstorable_setter) or (lambda _: 0)
+
+
+def _unstorable_setter(record: JsonType) -> Visit | None:
+    wrong = {name: it for name, it in class_defaults(record.cls).items() if not _stored_default(record, name, it)}
+
+    def set_defaults(value: object) -> int:
+        value.__dict__.update(wrong | value.__dict__)
+        return len(wrong)
+
+    return set_defaults if wrong else None
