@@ -38,5 +38,6 @@ def note_skip(number: int, migration: Convert, field: str) -> None:
         remedy = "run migrate_object() with the deployed code first, which stores the default"
         if field == migration._segments[-1]:
             remedy = "add former_default=VALUE to that Convert, with the default that the field had before it"
-        advice = f"{migration} skips records that were stored without the field {field}: {remedy}."
-        found.add(Skip(number, migration._written, advice))
+        path = migration._written  # for a timer, the migration has been moved to an argument
+        advice = f"Convert({path!r}) skips records that were stored without the field {field}: {remedy}."
+        found.add(Skip(number, path, advice))
