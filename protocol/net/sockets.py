@@ -19,19 +19,24 @@ def frame(payload: bytes) -> bytes:
     return len(payload).to_bytes(LENGTH_BYTES, "big") + payload
 
 
+def address_text(host: str, port: int) -> str:
+    """Return `host:port` for an end of a connection. A socket of both families reports an IPv4 address as IPv6."""
+    return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
+
+
 def remote_address(sock: socket.socket) -> str:
     """Return the remote `host:port` of a connection, or a placeholder if it is no longer connected."""
     try:
         host, port, *_ = sock.getpeername()
     except OSError:
         return "an unknown address"
-    return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
+    return address_text(host, port)
 
 
 def local_address(sock: socket.socket) -> str:
     """Return the local `host:port` of an open socket."""
     host, port, *_ = sock.getsockname()
-    return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
+    return address_text(host, port)
 
 
 class FrameError(Exception):

@@ -7,6 +7,7 @@ from typing import Final
 
 from client_failover.network import Loop
 from protocol.net.bind import set_accepted_options
+from protocol.net.sockets import address_text
 from typed_raft.driver.sockets import READ_BYTES, with_small_reads
 
 UNREAD_BYTES: Final = 2**20
@@ -25,7 +26,7 @@ class ClientSocket:
         self._loop: Final = loop
         self.peer = "a client of the Unix socket"
         if isinstance(address := transport.get_extra_info("peername"), tuple):
-            self.peer = f"{address[0]}:{address[1]}"
+            self.peer = address_text(address[0], address[1])
             set_accepted_options(transport.get_extra_info("socket"))
         self._transport.set_write_buffer_limits(UNREAD_BYTES)
         if hasattr(transport, "set_read_buffer_limits"):  # TLS would read 256 kB ahead, also during a pause

@@ -1,7 +1,6 @@
 """A node's advertised address and its listening address."""
 
 import errno
-import select
 import socket
 from contextlib import suppress
 
@@ -92,11 +91,9 @@ def reached_at(listener: socket.socket) -> list[str]:
     reached = []
     for host in ("127.0.0.1", "::1"):
         with suppress(OSError), socket.create_connection((host, listener.getsockname()[1])):
-            reached += [host] * len(
-                select.select([listener], [], [], 1)[0]
-            )  # another program may have the other family
-            listener.setblocking(False)
+            listener.settimeout(1)  # another program may have the port in the other family
             listener.accept()[0].close()
+            reached.append(host)
     return reached
 
 

@@ -11,12 +11,14 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from client_failover.nodes import NodeList
 from protocol.net.address import HostPort
+from protocol.net.bind import listen
 from protocol.net.errors import ClusterError
 from protocol.net.tls import Tls
 from tests.harness.nodes import free_ports
 from tests.server.certificates import Authority
 from typed_raft.proxy import handover
 from typed_raft.proxy.acceptors import Acceptors
+from typed_raft.proxy.client_socket import ClientSocket
 from typed_raft.proxy.listeners import Listener
 
 only_linux = pytest.mark.skipif(sys.platform != "linux", reason="the handover needs abstract sockets")
@@ -161,3 +163,19 @@ def test_certificate_for_server_authentication_alone_suffices_for_the_proxy_but_
         Tls(folder)
     with pytest.raises(ClusterError, match="extended key usage"):
         Tls(Authority().directory(tmp_path / "other", usages=(ExtendedKeyUsageOID.CLIENT_AUTH,)), only_accepts=True)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+def test_client_of_a_listener_for_both_families_is_named_by_its_own_address(host) -> None:
+    async def name_of(accepted):
+        loop = asyncio.get_running_loop()
+        transport, _ = await loop.connect_accepted_socket(asyncio.Protocol, accepted)
+        with closing(transport):
+            return ClientSocket(transport, loop).peer
+
+    with (
+        listen(HostPort(host="*", port=0)) as bound,
+        socket.create_connection((host, bound.getsockname()[1])) as client,
+    ):
+        name = asyncio.run(name_of(bound.accept()[0]))
+        assert HostPort.parse(name) == HostPort(host=host, port=client.getsockname()[1])
