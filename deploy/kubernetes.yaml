@@ -34,6 +34,7 @@ kind: StatefulSet
 metadata:
   name: "typed-raft"
   labels: {app: "typed-raft"}
+  annotations: {typed-raft/chart-version: "2.2.0"}
 spec:
   serviceName: typed-raft-peers
   replicas: 3

@@ -256,6 +256,14 @@ def is_settled(cluster: Cluster) -> bool:
     return (status.get("observedGeneration"), status.get("updatedReplicas")) == (found["metadata"]["generation"], 3)
 
 
+def enlarge_archive(cluster: Cluster) -> None:
+    """Follow the manual after a refused upgrade. Only the archiver's claim must grow."""
+    check_refused(cluster)
+    cluster.run(cluster.procedure(block(PAGE, "archiver.storage.size=")))
+    claims = cluster.api.request("GET", "/persistentvolumeclaims")["items"]
+    assert [each["spec"]["resources"]["requests"]["storage"] for each in claims] == ["60Gi", *["20Gi"] * 3]
+
+
 def move_archive(cluster: Cluster) -> None:
     """Follow the manual after a refused upgrade. The old archive's claim must remain."""
     (claim,) = cluster.objects("persistentvolumeclaims", "typed-raft-archiver")
@@ -282,6 +290,8 @@ def change_each_value(cluster: Cluster) -> None:
         cluster.values[name] = value
         if name == "storage.size":
             enlarge_volumes(cluster)
+        elif name == "archiver.storage.size":
+            enlarge_archive(cluster)
         elif name == "archiver.location":
             move_archive(cluster)
         else:
@@ -308,13 +318,21 @@ def roll_back(cluster: Cluster, values: dict, source: str = "deploy") -> None:
 
 
 def upgrade_with_repeated_variables(cluster: Cluster) -> None:
-    """Follow the chart's advice for a release of 2.1.0 whose options repeat variables, and go back in the same way."""
-    repeating = cluster.values = {"options.auto-replace": False, "options.metrics": "*:9101"}
+    """Follow the chart's advice for a release of 2.1.0 whose options repeat variables, and go back in the same way.
+
+    The options date from the installation, and the upgrade drops them. Or they were added later, and it keeps them.
+    """
+    repeating = {"options.auto-replace": False, "options.metrics": "*:9101"}
     like_helm_3 = " --server-side=false" * (not cluster.run("helm version --short").startswith("v3"))
-    cluster.run(f"helm uninstall typed-raft; {cluster.installation(OLD)}{like_helm_3}")
-    advice = error_of(cluster.run, cluster.installation())
-    cluster.run(re.search(r"`(kubectl[^`]* delete [^`]*)`", advice)[1])
-    cluster.deploy(repeating)
+    for *history, wanted in ((repeating, {}), ({}, repeating, repeating)):
+        cluster.run("helm uninstall typed-raft")
+        for values in history:
+            cluster.values = values
+            cluster.run(cluster.installation(OLD) + like_helm_3)
+        cluster.values = wanted
+        advice = error_of(cluster.run, cluster.installation())
+        cluster.run(re.search(r"`(kubectl[^`]* delete [^`]*)`", advice)[1])
+        cluster.deploy(wanted)
     cluster.run(deletion("typed-raft"))
     roll_back(cluster, repeating, OLD)
 

@@ -15,6 +15,7 @@ from pathlib import Path
 import redis
 import yaml
 
+from tests.harness.manual import block
 from tests.harness.namespaces import address_of, machines
 from tests.harness.nodes import ROOT, Endpoint, until
 from tests.harness.pods import entering
@@ -112,6 +113,8 @@ def main(manifest: Path, directory: Path) -> None:
         until(is_replaced, "the lost member is not replaced", TIMEOUT_S)
         until(lambda: nodes[1].run("status").returncode == 0, "`status` fails in a pod", TIMEOUT_S)
         until(lambda: archiver.run("verify", "/archive/store").returncode == 0, "there is no archive", TIMEOUT_S)
+        _, *forgetting = block("../deploy/README.md", "archivers --forget").partition(" -- ")[2].split()
+        until(lambda: nodes[0].run(*forgetting).returncode == 0, "the archiver cannot be forgotten", TIMEOUT_S)
 
 
 if __name__ == "__main__":

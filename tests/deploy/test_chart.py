@@ -203,13 +203,39 @@ def test_api_server_accepts_each_upgrade_and_holds_what_an_installation_would(in
     assert run_in_namespaces("tests.deploy.api_server", (way, str(Path(helm).absolute()), str(tmp_path))) == 0
 
 
-@pytest.mark.skipif(HELM is None, reason="needs helm")
+def upgrade_of(running: dict, options: dict, folder: Path) -> subprocess.CompletedProcess:
+    """Render the chart as if its `lookup` found the StatefulSet `running`."""
+    chart = shutil.copytree(DEPLOY / "helm", folder / "chart")
+    for each in (chart / "templates").iterdir():
+        each.write_text(re.sub(r"lookup .* \.Release\.Name\b", ".Values.global", each.read_text()))
+    values = yaml.safe_dump({"global": running, "options": options})
+    command = (HELM, "template", chart, "--values=-")
+    return subprocess.run(command, input=values, capture_output=True, text=True, check=False)
+
+
 @pytest.mark.parametrize("status", [{}, {"readyReplicas": 2}])
 def test_upgrade_is_checked_unless_the_cluster_is_down_already(tmp_path, status) -> None:
     running = next(each for each in render() if each["kind"] == "StatefulSet") | {"status": status}
-    chart = shutil.copytree(DEPLOY / "helm", tmp_path / "chart")
-    hook = chart / "templates/health-check.yaml"
-    hook.write_text(re.sub(r"lookup .* \.Release\.Name\b", ".Values.global", hook.read_text()))
-    values = yaml.safe_dump({"global": running})
-    output = subprocess.check_output((HELM, "template", chart, "--values=-"), input=values, text=True)
-    assert ("pre-upgrade" in output) == bool(status)
+    done = upgrade_of(running, {}, tmp_path)
+    assert (done.returncode, "pre-upgrade" in done.stdout) == (0, bool(status))
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+@pytest.mark.parametrize(
+    ("added", "options", "is_repeated"),
+    [
+        (["TYPED_RAFT_TRAIL"], {"trail": "off"}, False),
+        (["TYPED_RAFT_METRICS"], {}, True),
+        ([], {"auto-replace": False}, True),
+        ([], {"Memory": 1}, True),
+    ],
+)
+def test_upgrade_is_refused_only_if_an_old_chart_may_have_repeated_a_variable(
+    tmp_path, is_old, added, options, is_repeated
+) -> None:
+    running = next(each for each in render() if each["kind"] == "StatefulSet")
+    running["spec"]["template"]["spec"]["containers"][0]["env"] += [{"name": each, "value": "x"} for each in added]
+    if is_old:
+        del running["metadata"]["annotations"]
+    done = upgrade_of(running, options, tmp_path)
+    assert (done.returncode != 0) == ("--cascade=orphan" in done.stderr) == (is_old and is_repeated), done.stderr

@@ -3,6 +3,7 @@ kind: StatefulSet
 metadata:
   name: {{ quote .Release.Name }}
   labels: {app: {{ quote .Release.Name }}}
+  annotations: {typed-raft/chart-version: {{ quote .Chart.Version }}}
 spec:
   serviceName: {{ .Release.Name }}-peers
   replicas: {{ .Values.replicas }}
