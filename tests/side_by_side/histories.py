@@ -17,7 +17,7 @@ RUNS = {
 }
 """The releases of the leader and of the caller at each step: old or new."""
 
-_IGNORED = re.compile(r'"error":"(\\.|[^"])*"|,"classes":\{("\w+":\{[^{}]*\},?)+\}')
+_IGNORED = re.compile(r'"(error|traceback)":"(\\.|[^"])*"|,"classes":\{("\w+":\{[^{}]*\},?)+\}')
 """The parts of a timer that may differ: its error, and the names of its classes, which release 2.1.0 does not store."""
 _START = datetime(2030, 1, 1, tzinfo=UTC)
 
