@@ -108,6 +108,11 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations: {summary: "The data of {{ or $labels.instance $labels.member }} differs from that of other nodes."}
+      - alert: WritesWereLost
+        # The node that has the writes has stopped, so its peers report it.
+        expr: max by (job, member) (typed_raft_cluster_member_diverged) == 1
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.job }} has lost committed writes. Keep the data directory of node {{ $labels.member }}: it may be their only copy."}
       - alert: LinkIsBroken
         expr: typed_raft_server_problem{problem="broken_link"} == 1
         for: 1m

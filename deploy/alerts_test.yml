@@ -95,6 +95,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: shop, member: "0003", severity: critical}
             exp_annotations: {summary: "The data of 0003 differs from that of other nodes."}
+  - name: a diverged node has stopped, one of its peers restarts, and it is replaced
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_cluster_member_diverged{job="shop", instance="db1", member="0001"}', values: 0x8}
+      - {series: 'typed_raft_cluster_member_diverged{job="shop", instance="db1", member="0003"}', values: 0 1 stale 1 1 stale}
+      - {series: 'typed_raft_cluster_member_diverged{job="shop", instance="db2", member="0003"}', values: 0 1 1 1 1 stale}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: WritesWereLost, exp_alerts: []}
+      - eval_time: 2m
+        alertname: WritesWereLost
+        exp_alerts:
+          - exp_labels: {job: shop, member: "0003", severity: critical}
+            exp_annotations: {summary: "shop has lost committed writes. Keep the data directory of node 0003: it may be their only copy."}
+      - {eval_time: 6m, alertname: WritesWereLost, exp_alerts: []}
   - name: one timer fails for good, and the others stop running
     interval: 1m
     input_series:

@@ -71,6 +71,8 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     """The results of its scrubs and comparisons."""
     replaces: str | None = None
     """The member that is still to be removed in favour of this one, or empty. None only in old trails."""
+    is_diverged: bool = False
+    """True if it has stopped with committed writes that the cluster has lost, and has not been healthy since."""
 
     @property
     def is_voter(self) -> bool:
@@ -127,6 +129,11 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     def member(self, node: str) -> MemberHealth | None:
         """Return the member with this ID, if there is one."""
         return next((each for each in self.members if each.node == node), None)
+
+    @property
+    def has_lost_writes(self) -> bool:
+        """True if a member has committed writes that the cluster lacks."""
+        return any(each.is_diverged for each in self.members)
 
 
 DISK_TROUBLE: Final[Mapping[str, str]] = {

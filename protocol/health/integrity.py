@@ -41,7 +41,14 @@ def integrity_problems(members: Sequence[MemberHealth]) -> Iterator[Problem]:
     for each in members:
         for kind, text in _findings(each.node, each.integrity or Integrity()):
             yield Problem(kind=kind, node=each.node, text=text)
-        if each.node in outvoted:
+        if each.is_diverged:
+            text = (
+                f"The cluster has lost committed writes. Node {each.node} at {each.address} has stopped as diverged, "
+                "and its data directory may be their only copy. Keep that directory, and get the writes back as the "
+                "node's log describes, before you replace or remove the node."
+            )
+            yield Problem(kind=State.DIVERGED, node=each.node, text=text)
+        elif each.node in outvoted:
             text = (
                 f"Node {each.node} is quarantined: its data differs from that of the majority. "
                 "Replace it before you restart or upgrade another node."

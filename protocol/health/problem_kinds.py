@@ -97,6 +97,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     State.STORAGE_LOST: ProblemKind(Blocks.AT_VOTER, "error"),
     State.STORAGE_DAMAGED: ProblemKind(Blocks.AT_VOTER, "error"),
     State.QUARANTINED: ProblemKind(Blocks.ALWAYS, "error"),
+    State.DIVERGED: ProblemKind(Blocks.ALWAYS, "error"),
     State.STOPPING: ProblemKind(Blocks.AT_VOTER, "warning"),
     State.UNREACHABLE: ProblemKind(Blocks.AT_VOTER, "warning"),
     Shortage.DISK_LOW: ProblemKind(Blocks.BY_TOLERANCE, "warning", "Node {} has enough free disk space again."),

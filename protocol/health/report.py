@@ -18,6 +18,11 @@ RAFT: Final = "raft"
 
 REPORT_INTERVAL_S: Final = 0.25
 
+DIVERGED_REPORTS_S: Final = 1.0
+"""Seconds for which a diverged node keeps reporting before it exits, at the default `--election-timeout`. It has often
+just started, so its links may not be up at first. It awaits no reply.
+"""
+
 COUNT_MAX: Final = 2**62
 """The largest number in a report. Every release refuses a report with a larger one."""
 
@@ -45,6 +50,8 @@ class State(StrEnum):
     """The node is repairing its files or cannot load its TLS files, and could not restart."""
     QUARANTINED = "quarantined"
     """The node's data differs from that of the majority, so it has stopped."""
+    DIVERGED = "diverged"
+    """The node has committed writes that the cluster has lost, so it has stopped. It may have their only copy."""
     STOPPING = "stopping"
     """The node is shutting down."""
     UNREACHABLE = "unreachable"
@@ -217,6 +224,10 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The progress of the comparison while it runs."""
     is_awaited: bool = False
     """True if an operator has requested the comparison that the node asks for."""
+    is_diverged: bool = False
+    """True if the node is stopping because it has committed writes that the cluster has lost."""
+    diverged_peers: tuple[WireNodeId, ...] = ()
+    """The other nodes that are known to have stopped for that reason, including removed ones."""
 
 
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):

@@ -31,7 +31,8 @@ class ControlOptions(Message):
     last_index: LogIndex = LogIndex(0)  # noqa: RUF009  # an integer
     differing: tuple[str, ...] = ()
     outvoted: tuple[str, ...] = ()
-    """This and `differing` are the stored `Markers`."""
+    diverged: tuple[str, ...] = ()
+    """This, `differing` and `outvoted` are the stored `Markers`."""
     archivers: ArchiverTable = ArchiverTable()  # noqa: RUF009  # immutable
 
 

@@ -25,6 +25,8 @@ class Markers:
     """The peers whose data differs from this node's, while no majority has decided."""
     outvoted: frozenset[str] = frozenset()
     """The peers whose data differs from the majority's. They stay after their removal, for an archiver that is down."""
+    diverged: frozenset[str] = frozenset()
+    """The peers that have stopped with committed writes that the cluster has lost."""
 
     def file_names(self) -> set[str]:
         """Return the names of the files that store this value."""
@@ -32,6 +34,7 @@ class Markers:
             *([QUARANTINED] if self.is_outvoted else []),
             *(f"{_DISPUTED}-{each}" for each in self.differing),
             *(f"{QUARANTINED}-{each}" for each in self.outvoted),
+            *(f"{DIVERGED}-{each}" for each in self.diverged),
         }
 
 
@@ -41,8 +44,12 @@ def read_markers(replica: Path) -> Markers:
     def peers(kind: str) -> frozenset[str]:
         return frozenset(each.name.removeprefix(f"{kind}-") for each in matching(replica, f"{kind}-{_NODE_ID}"))
 
-    is_outvoted = exists(replica / QUARANTINED)
-    return Markers(is_outvoted=is_outvoted, differing=peers(_DISPUTED), outvoted=peers(QUARANTINED))
+    return Markers(
+        is_outvoted=exists(replica / QUARANTINED),
+        differing=peers(_DISPUTED),
+        outvoted=peers(QUARANTINED),
+        diverged=peers(DIVERGED),
+    )
 
 
 def write_markers(replica: Path, old: Markers, new: Markers) -> None:

@@ -35,7 +35,7 @@ _ELECTIONS_SHOWN: Final = 4
 
 
 def main(arguments: list[str]) -> int:
-    """Run `status`. Exit code 0 if the cluster is available through this node, 1 if not, 2 if it cannot be queried."""
+    """Run `status`. Exit code 1 if the cluster is unavailable or has lost writes, 2 if it cannot be queried."""
     parser = _parser()
     parsed = parse_client_arguments(parser, arguments, is_read_only=True)
     if parsed.timeout and not parsed.wait:
@@ -50,7 +50,7 @@ def main(arguments: list[str]) -> int:
             return _wait(addresses, access, parsed.timeout or WAIT_S, as_json=parsed.json)
         status = status_of(addresses[0], access, addresses[1:])
         _print(status, access, as_json=parsed.json)
-        return 0 if status.serves else 1
+        return 0 if status.serves and not (status.health and status.health.has_lost_writes) else 1
 
     return exit_code_of(do, ClusterError)
 
@@ -84,7 +84,8 @@ def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft status",
         description="Show the leader, each node's progress, and whether the cluster is available.",
-        epilog="Exit code: 0 if the cluster is available through this node, 1 if not, 2 if the node cannot be queried. "
+        epilog="Exit code: 0 if the cluster is available through this node, 1 if it is not or if a member has stopped "
+        "with writes that the cluster has lost, 2 if the node cannot be queried. "
         "With --wait, 0 means that the wait is over, and 1 that it timed out.",
     )
     add_addresses(parser, "one or more nodes of the cluster, or a proxy")
@@ -100,7 +101,7 @@ def _parser() -> argparse.ArgumentParser:
         "--wait",
         action="store_true",
         help="first wait until a node may be stopped: every voter replies and is healthy, no broken link lowers the "
-        "failure tolerance, no data is known to differ, and no membership change is pending; "
+        "failure tolerance, no data is known to differ or to be lost, and no membership change is pending; "
         "to wait for a new node, give only its address",
     )
     parser.add_argument("--timeout", metavar="TIME", type=_timeout, help="the limit for --wait (default: 10m)")

@@ -46,5 +46,5 @@ export const stateName = (state) => sentence(state.replaceAll("_", " "));
 /** The class that colours a member's state or a problem. */
 export function tone(kind) {
   if (kind === "healthy" || kind === "leader") return kind;
-  return /^(unreachable|disk_(full|stalled)|storage_(lost|damaged)|quarantined|data_differs|memory_full|certificate_expired)$/.test(kind) ? "bad" : "warning";
+  return /^(unreachable|disk_(full|stalled)|storage_(lost|damaged)|quarantined|diverged|data_differs|memory_full|certificate_expired)$/.test(kind) ? "bad" : "warning";
 }

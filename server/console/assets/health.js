@@ -11,6 +11,7 @@ export function headline(health, stale) {
   if (stale?.status === 403) return { tone: "unknown", title: "Not permitted", rest: "this node has refused the request" };
   if (stale) return { tone: "unknown", title: "Unknown", rest: `no data from ${health ? `node ${health.node}` : "this node"}` };
   if (!health.available) return { tone: "bad", title: "Unavailable", rest: health.reason };
+  if (health.members.some((each) => each.is_diverged)) return { tone: "bad", title: "Available", rest: "but committed writes were lost" };
   const { failure_tolerance: spare, healthy_voters: healthy, voters } = health;
   let rest = spare ? `can lose ${plural(spare, "more node")}` : `cannot lose ${healthy < voters ? "another" : "any"} node`;
   if (2 * healthy <= voters) rest = "but writes may be delayed";

@@ -40,6 +40,7 @@ class Files:
     copy: str = ""
     """The name of the fault in its data, which changes its digests and comes along with its snapshots; or empty."""
     is_unrepairable: bool = False
+    is_diverged: bool = False
     without_space: tuple[float, float] = (0.0, 0.0)
     """The period in which the disk has no free space, but refuses no write, because those fit in allocated blocks."""
     password: bytes | None = None
@@ -90,6 +91,7 @@ class ControlledNode(VirtualHost):
             last_index=self.durable_index,
             differing=tuple(sorted(files.markers.differing)),
             outvoted=tuple(sorted(files.markers.outvoted)),
+            diverged=tuple(sorted(files.markers.diverged)),
             archivers=files.archivers,
         )
         self.control: Final = Control(options=options, host=self, to=self.to, clock=node.now)
@@ -142,7 +144,7 @@ class ControlledNode(VirtualHost):
             disk_waiting_since=self._hangs_since,
             storage_loss="",
             sync_s=0.0,
-            files=Integrity(damage=fault, failure=fault),
+            files=Integrity(damage=fault, failure=fault, is_diverged=self.files.is_diverged),
             usage=_EXHAUSTED if filled_at <= self._world.now < freed_at else _AMPLE,
             latencies=(),
             classes={},
@@ -156,14 +158,14 @@ class ControlledNode(VirtualHost):
         else:
             self._sampler.check_passwords(files.half_written or files.password, reset=files.reset)
 
-    def stop(self, how: Exit) -> None:
-        """Shut down as after SIGTERM. The process does not start again."""
+    def stop(self, how: Exit, *, linger_s: float = 0.0) -> None:
+        """Shut down as after SIGTERM, and `linger_s` later. The process does not start again."""
         if self.stopping_since is None:
             self.stopping_since = self._world.now
             self.peer_sampler.stop()
             self._sample()
             self.node.consensus.tell(TransferLeadership(at=self.node.now(), cause=Cause.SHUTDOWN))
-            self.node.later(_SHUTDOWN_S, lambda: self._world.exit(self.name, how))
+            self.node.later(_SHUTDOWN_S + linger_s, lambda: self._world.exit(self.name, how))
 
     # --- the host ----------------------------------------------------------------------------------------------
 

@@ -71,6 +71,19 @@ def test_web_console_shows_a_frozen_node(nodes, page) -> None:
     assert page.chrome.errors == []
 
 
+def test_web_console_says_in_its_headline_that_writes_were_lost(nodes, page) -> None:
+    viewer = nodes.all[0]
+    page.open(viewer)
+    page.evaluate(
+        """window.plainFetch = ((plain) => async (url, options) => {
+            const reply = await plain(url, options);
+            if (!String(url).endsWith("overview")) return reply;
+            return new Response((await reply.text()).replaceAll('"is_diverged":false', '"is_diverged":true'), reply);
+        })(window.plainFetch); 0"""
+    )
+    page.shows("Available · but committed writes were lost", "h1")
+
+
 def test_web_console_shows_a_full_disk(nodes, page) -> None:
     viewer, _, small = nodes.all
     if not small.endpoint.inside:

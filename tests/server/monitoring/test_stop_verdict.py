@@ -77,7 +77,7 @@ def test_kinds_that_block_at_a_learner_and_at_a_voter() -> None:
         problems = (Problem(kind=kind, node=node, text=kind) for kind in (*KINDS, "of_a_later_release"))
         return {text for each in problems for text in stop_obstacles(replace(health, problems=(each,)))}
 
-    assert blocking("0004") == {"quarantined", "data_differs", "other_cluster"}
+    assert blocking("0004") == {"quarantined", "diverged", "data_differs", "other_cluster"}
     assert blocking("0002") == {*blocking("0004"), *State, "certificate_expired"} - {State.HEALTHY}
 
 

@@ -218,7 +218,7 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
     for n in 0, 1:
         shutil.rmtree(f"data{n}")
         shutil.move(f"copy{n}", f"data{n}")
-    start(0, 1)
+    reverted = start(0, 1)
     with typed_raft.connect(addresses[:2]) as client:
         assert client.get("lost") is None
         client.set("since", "3")
@@ -229,6 +229,16 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
     assert (refused.wait(), " serves " in refused.output) == (3, False)
     assert "NEW_DIR" in operator.run("recover data2 --yes", 2)
 
+    for node in reverted:
+        node.kill()
+    start(0, 1)
+    with typed_raft.connect(addresses[:1]) as client:
+        assert client.get("since") is not None
+        assert sorted(client.info("metrics")["cluster_member_diverged"].values()) == [0, 0, 1]
+    status = operator.run("status", 1)
+    assert ", available" in status
+    assert re.search(rf"lost committed writes\. Node \w+ at {addresses[2]} ", status)
+
     operator.run(printed(RESCUE_REMOVED, stopped.output).replace("NEW_DIR", "rescued"))
     rescued = operator.spawn("start rescued", address=spare)
     operator.run(f"status --wait {spare}")
@@ -238,6 +248,7 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
     stop(rescued)
     operator.spawn(lines[2].replace("data2", "new"))
     assert operator.ask("MGET", "before", "lost", "last", "since") == ["1", "1", "2", "3"]
+    assert "lost committed writes" not in operator.run("status")
 
 
 INVITE, JOIN = "start.py: invite {}{}", "invite.py: start data --invitation {}"
