@@ -27,6 +27,8 @@ stops-if-diverged  After a start from older copies, exactly the nodes stop whose
     a node stops if, and only if, the leader lacks entries that it knows to be committed
 terms-not-reused  After a start from older copies, an index and a term still identify one entry
     the lost and the new history have no different entries with the same index and term
+reports-diverged  After a start from older copies, the running nodes report exactly those that have stopped as diverged
+    the running nodes report a member as diverged if, and only if, it has stopped as such
 convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree
     once nothing is wrong, one leads, all is answered, and all agree (liveness)
 stable-term  No new term begins after the cluster has converged

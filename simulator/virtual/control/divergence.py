@@ -49,7 +49,7 @@ class DivergenceReports(VirtualHosts):
             rng=self._rng,
             on_assessed=self._check_verdict,
         )
-        results.bind(host.to.integrity)
+        results.bind(host)
         return host.control
 
     def stop(self, node: Node, how: Exit) -> None:

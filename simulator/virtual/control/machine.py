@@ -11,6 +11,7 @@ from kvstore.wiring import ServingActors
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import Instant, LogIndex, NodeId
+from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from protocol.archiving.archiver_table import ArchiverTable
 from protocol.health.report import REPORT_INTERVAL_S, Integrity, NodeReport, Usage
 from server.control.messages import Assessed, ControlOptions, MachineSample, ReportReceived
@@ -166,6 +167,11 @@ class ControlledNode(VirtualHost):
             self._sample()
             self.node.consensus.tell(TransferLeadership(at=self.node.now(), cause=Cause.SHUTDOWN))
             self.node.later(_SHUTDOWN_S + linger_s, lambda: self._world.exit(self.name, how))
+
+    def tell(self, message: IntegrityMessage, /) -> None:
+        """Pass a digest from the store to the integrity actor."""
+        if isinstance(message, DigestComputed):
+            self.to.integrity.tell(message)
 
     # --- the host ----------------------------------------------------------------------------------------------
 
