@@ -43,8 +43,8 @@ def integrity_problems(members: Sequence[MemberHealth]) -> Iterator[Problem]:
             yield Problem(kind=kind, node=each.node, text=text)
         if each.is_diverged:
             text = (
-                f"The cluster has lost committed writes. Node {each.node} at {each.address} has stopped as diverged, "
-                "and its data directory may be their only copy. Keep that directory, and get the writes back as the "
+                f"Node {each.node} at {each.address} has stopped as diverged. The cluster has lost committed writes, "
+                "and that node's data directory may be their only copy. Keep it, and get the writes back as the "
                 "node's log describes, before you replace or remove the node."
             )
             yield Problem(kind=State.DIVERGED, node=each.node, text=text)

@@ -37,7 +37,7 @@ def test_node_that_missed_the_notice_learns_of_it_and_remembers_it_after_a_resta
     health = run.between(13.5, 14)[-1]
     (obstacle,) = stop_obstacles(health)
     assert (health.available, health.has_lost_writes) == (True, True)
-    assert f"lost committed writes. Node {THIRD} at {THIRD}:1 " in obstacle
+    assert f"Node {THIRD} at {THIRD}:1 has stopped as diverged. The cluster has lost committed writes" in obstacle
 
 
 def test_one_report_that_arrives_is_enough() -> None:

@@ -237,7 +237,7 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
         assert sorted(client.info("metrics")["cluster_member_diverged"].values()) == [0, 0, 1]
     status = operator.run("status", 1)
     assert ", available" in status
-    assert re.search(rf"lost committed writes\. Node \w+ at {addresses[2]} ", status)
+    assert f" at {addresses[2]} has stopped as diverged. The cluster has lost committed writes" in status
 
     operator.run(printed(RESCUE_REMOVED, stopped.output).replace("NEW_DIR", "rescued"))
     rescued = operator.spawn("start rescued", address=spare)
