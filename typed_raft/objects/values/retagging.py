@@ -51,6 +51,11 @@ def single_classes(types: Iterable[tuple[str, JsonType]]) -> dict[str, str]:
     }
 
 
+def has_unions(first: Shape, second: Shape) -> bool:
+    """Return True if one of two shapes has a union of records."""
+    return ".<" in "".join(first) or ".<" in "".join(second)
+
+
 def named(shape: Shape, classes: Mapping[str, str]) -> Shape:
     """Return a stored shape with the names of its `single_classes`."""
     return shape | {path + _NAME + name: [POSITION] for path, name in classes.items()}

@@ -7,6 +7,7 @@ from typed_raft.objects.values.graphs import Graph, Shape
 from typed_raft.objects.values.json_types import JsonType
 from typed_raft.objects.values.retagging import (
     Retag,
+    has_unions,
     lost_class,
     mistaken_class,
     named,
@@ -51,15 +52,18 @@ class Reader(NamedTuple):
         due: Iterable[Change] = (each for each in self.changes if each.number > since)
         for change in (each for listed in due for each in listed.in_unions(shape)):  # with the shape at its turn
             shape = change.spelled_in(shape, self.graph, self.changes)
-            members = (each for union in change.named_unions for each in self.graph.classes(union))
-            retags, shape = retagged(shape, {*change.expected_paths, *members}, {})
-            waiting += retags
+            mistaken = ""
+            if shape != unnamed(shape):
+                members = (each for union in change.named_unions for each in self.graph.classes(union))
+                retags, shape = retagged(shape, {*change.expected_paths, *members}, {})
+                waiting += retags
+                mistaken = mistaken_class(shape, Graph(change.taken), self.name).partition(": add")[0]
             if change.misses_untagged(shape):
                 remedy = "use a Convert of the whole record instead"
                 return Reading(problem=f"{change.migration} may miss values from before the union: {remedy}"), shape
             mismatch = change.mismatch(shape)
             misfit = "" if not mismatch or change.is_needless(shape, is_retyped=is_retyped) else mismatch
-            if misfit := misfit or mistaken_class(shape, Graph(change.taken), self.name).partition(": add")[0]:
+            if misfit := misfit or mistaken:
                 remedy = "let the function take the stored type too"
                 return Reading(problem=f"the parameter of {change.migration} does not fit ({misfit}): {remedy}"), shape
             if (
@@ -71,6 +75,8 @@ class Reader(NamedTuple):
             changes.append(planned._replace(only_checks=only_checks, retags=waiting))
             waiting = []
             shape = shape if mismatch else named(planned.reshape(shape), change.returned_classes(self.types))
+        if not (classes or waiting or has_unions(shape, self.graph.shape)):
+            return Reading(changes), unnamed(shape)
         retags, shape = retagged(shape, self.graph.shape, single_classes(self.types))
         problem = lost_class(shape, self.types, self.history) or mistaken_class(shape, self.graph, self.name)
         conflicts = tag_conflicts(shape := unnamed(shape), self.graph, self.types, self.name)
