@@ -217,7 +217,7 @@ def test_timer_of_a_class_that_has_joined_after_a_convert_does_not_get_it():
 
 def test_timer_with_a_deleted_field_runs_after_the_advised_remove():
     (old := ledger(first := record("Charge", "cents", "fax")).local()).book_later(1, first(5, 1))
-    with pytest.raises(ObjectError, match="add a Remove of its path"):
+    with pytest.raises(ObjectError, match="add a Remove of a deleted field"):
         ledger(Charge).local(data_of=old).advance_time(60)
     (new := ledger(Charge, Remove("entries.*.fax")).local(data_of=old)).advance_time(60)
     assert new.all() == [Charge(5)]
