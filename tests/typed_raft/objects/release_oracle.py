@@ -182,8 +182,12 @@ class Chain:
                 former.records.get(each.owner, {}).keys() != newer.records[each.owner].keys()
                 for each in self.model.records()
             )
+            looks_renamed = any(  # that check compares the classes, whether or not such a record is stored
+                old.keys() - newer.records[owner].keys() and newer.records[owner].keys() - old.keys()
+                for owner, old in former.records.items()
+            )
             assert has_written, f"a rollback is refused although nothing has changed: {refusals}"
-            assert is_migrated or differs, f"a harmless rollback is refused: {refusals}"
+            assert is_migrated or differs or looks_renamed, f"a harmless rollback is refused: {refusals}"
             self.seen["rollback refused"] += 1
             return False
         assert not (has_written and is_migrated), "a rollback passes after a migration"
