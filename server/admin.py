@@ -36,6 +36,7 @@ from server.comparison import best_follower, removal_obstacle
 from server.member_list import ListedMember, MemberList
 from server.net.guesses import GuessLimit
 from server.peers.identity import Identity
+from storage.files.markers import describe_diverged_peers
 from util.log_message import LogMessage
 
 REQUESTS_MAX: Final = 100
@@ -57,7 +58,8 @@ class MembershipAdmin:
     Each call resubmits the request to the Consensus actor and returns that actor's latest reply (its ruling), so
     callers see progress. `tell` sends to Consensus, `leads` returns the term and leader, `identity` the known members,
     `silent` the unreachable nodes, and `met` the handshake information of each reachable peer. `admits` checks a
-    joining node's password, once `knows_users`, and `logins` describes those that it accepts.
+    joining node's password, once `knows_users`, and `logins` describes those that it accepts. `diverged` returns the
+    peers that have stopped with writes that the cluster has lost.
     """
 
     def __init__(
@@ -74,11 +76,13 @@ class MembershipAdmin:
         admits: Callable[[str], bool] = lambda _: True,
         logins: Callable[[], Sequence[str]] = tuple,
         knows_users: Callable[[], bool] = lambda: True,
+        diverged: Callable[[], frozenset[str]] = frozenset,
     ) -> None:
         self._passwords: Final = GuessLimit(admits)
         self._logins: Final = logins
         self._knows_users: Final = knows_users
         self._connection_faults: Final = connection_faults
+        self._diverged: Final = diverged
         self._health: Final = health
         self._scrub: Final = scrub
         self._log: Final = log
@@ -123,7 +127,10 @@ class MembershipAdmin:
         A node that has not reached a leader since it started can tell a client nothing else.
         """
         loss = lost_quorum(self.configuration, self._identity().node, self._silent())
-        return loss and "; ".join((loss, *dict.fromkeys(self._connection_faults().values())))
+        if not loss:
+            return ""
+        diverged = describe_diverged_peers(self._diverged() & {each.node for each in self.configuration.members})
+        return "; ".join(filter(None, (loss, diverged, *dict.fromkeys(self._connection_faults().values()))))
 
     # --- joining nodes -----------------------------------------------------------------------------------------
 

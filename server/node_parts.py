@@ -229,6 +229,7 @@ class NodeParts:
             admits=lambda password: gateway.users.admits_node(password),
             logins=lambda: gateway.users.node_logins,
             knows_users=lambda: gateway.users.are_known,
+            diverged=lambda: files.markers.diverged,
         )
         self._backups = BackupService(
             directory=files.directory,

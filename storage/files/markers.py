@@ -1,5 +1,6 @@
 """The empty files in a replica's directory that record why it must not run, and the results of comparisons."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -86,6 +87,12 @@ def describe_diverged(replica: Path) -> str:
         "another address, and copy its keys to the cluster with 'typed-raft export' and 'typed-raft import'. Then "
         "replace this node, with a new directory."
     )
+
+
+def describe_diverged_peers(nodes: Iterable[str]) -> str:
+    """Return the advice for these diverged peers, as a sentence fragment without commas; empty if there are none."""
+    names = " and ".join(sorted(nodes))
+    return names and f"keep the data of {names}: it has committed writes that the cluster has lost"
 
 
 def _describe_removed(replica: Path) -> str:

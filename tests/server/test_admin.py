@@ -56,6 +56,14 @@ def test_admin_commands_report_only_unreachable_voters_and_only_without_a_quorum
     assert known.administration.missing() == known.ask("members")["missing"] == missing
 
 
+def test_loss_of_quorum_names_the_diverged_peers_that_are_still_members() -> None:
+    def missing(*silent):
+        return AdminNode(silent=silent, diverged=lambda: frozenset({B, C, "0009"})).administration.missing()
+
+    assert missing(B, C).endswith("; keep the data of 0002 and 0003: it has committed writes that the cluster has lost")
+    assert missing(B) == ""
+
+
 @pytest.mark.parametrize("verb", ["remove", "promote", "transfer"])
 def test_membership_change_without_a_quorum_names_the_unreachable_voters(verb) -> None:
     said = AdminNode(leader=B, silent=(B, C, D)).ask(verb, "0003", "a wish")

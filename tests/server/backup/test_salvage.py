@@ -95,6 +95,18 @@ def test_restore_from_data_directories_does_not_pass_over_one_with_writes_that_t
     assert main(["--from", str(tmp_path / "1"), "--incomplete", str(tmp_path / "new")]) == 0
 
 
+def test_restore_from_a_majority_that_knows_of_a_diverged_voter_requires_the_incomplete_flag(tmp_path, capsys) -> None:
+    for node in "0001", "0002":
+        wrote(tmp_path / "old", node, 2, "a")
+    (tmp_path / "old" / "0001" / "DIVERGED-0009").touch()  # a removed node
+    assert main(["--from", str(tmp_path / "old"), str(tmp_path / "first")]) == 0
+    (tmp_path / "old" / "0002" / "DIVERGED-0003").touch()
+    arguments = ["--from", str(tmp_path / "old"), str(tmp_path / "new")]
+    assert main(arguments) == 2
+    assert "keep the data of 0003:" in capsys.readouterr().err
+    assert main(["--incomplete", *arguments]) == 0
+
+
 def test_restore_from_data_directories_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
     configuration = Configuration(members=(Member(node="0001"), Member(node="0002")), next=3)
     records = (configuration_record(configuration), ("t/0000000000000001", "1"))

@@ -231,6 +231,12 @@ def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
 
     for node in reverted:
         node.kill()
+    shutil.copytree("data0", "survivor")
+    for option, code in ("", 1), ("--yes", 0):
+        assert "Warning: keep the data of" in operator.run(f"recover survivor {option}", code)
+    alone = operator.spawn(lines[0], " serves ")
+    until(lambda: "keep the data of" in operator.run("status", 1))
+    alone.kill()
     start(0, 1)
     with typed_raft.connect(addresses[:1]) as client:
         assert client.get("since") is not None
