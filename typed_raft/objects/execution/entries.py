@@ -72,7 +72,7 @@ class Entries:
     savepoint: Savepoint | None = None
     """The savepoint of the innermost running command that has one."""
     kept_violations: Sequence[Violation] = ()
-    """The violations of constraints that `writes` has found in the changed values."""
+    """The violations of constraints that `writes` has found in the last invalid value."""
 
     def __init__(
         self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
@@ -307,7 +307,6 @@ class Entries:
                 elif entry.value is not _UNREAD and (text := self._text_to_save(entry, invalid)) is not None:
                     changed[name] = text
         if any(invalid.values()):
-            self.kept_violations = [each for violations in invalid.values() for each in violations or ()]
             unchanged = {entry for entry, violations in invalid.items() if violations is None}
             known = Counter(each.identity for each in self.stored_violations(unchanged))
             for entry, violations in invalid.items():
@@ -327,7 +326,7 @@ class Entries:
     def _text_to_save(self, entry: Entry, invalid: dict[Entry, Sequence[Violation] | None]) -> str | None:
         """Return the text of an entry that has changed. An assigned default is saved, since the class may change it.
 
-        `invalid` gets the entry's violations, or None if it has constraints and has not changed.
+        `invalid` gets the entry's violations, or None if it has constraints and its JSON is as it was read.
         """
         codec, loaded = entry.codec_for_saving(), entry.loaded
         encoded, may_hide = (codec.encode(entry.value), False) if entry.is_assigned else codec.encode_again(entry.value)
@@ -337,7 +336,8 @@ class Entries:
             codec.check_depth(encoded)
             declared, violations = codec.check(entry.value, encoded, is_saved=True)
             if violations:
-                invalid[entry] = violations
+                is_as_read = loaded is not None and encoded == loaded.known and codec is entry.codec
+                invalid[entry], self.kept_violations = None if is_as_read else violations, violations
             self.check_writable()
         else:
             if codec.has_constraints:

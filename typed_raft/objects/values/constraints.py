@@ -179,7 +179,10 @@ class _Node:
         elif self._class in {list, tuple, set, frozenset} and isinstance(value, list | tuple | set | frozenset):
             result = partial(self._class, [applied(at, parts.get(at, parts[0]), each) for at, each in enumerate(value)])
         elif self._takes(value):
-            fields = {name: applied(name, parts[name], each) for name, each in _fields(value, parts)}
+            fields = {
+                name: applied(name, parts[name], it) if parts[name].is_needed else it
+                for name, it in _fields(value, parts)
+            }
             result = partial(_replaced, value, fields)
         return result() if any(each.type == CHANGED for each in found[count:]) else value
 

@@ -27,6 +27,8 @@ SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
 _COMPOUND: Final[tuple[type, ...]] = (list, tuple, *DICTS, set, frozenset, datetime, time)
 """The classes whose equal values may still differ, in the types of their parts or in their zones."""
 
+_SEQUENCES: Final = (list, tuple, deque)
+_SETS: Final = (set, frozenset)
 _CONFIGURED: Final = (deque, defaultdict)
 _HIDDEN: Final = tuple((name, name) for name in ("__pydantic_extra__", "__pydantic_private__"))
 _LONG: Final = 8
@@ -156,12 +158,12 @@ def _child(outer: JsonType, name: object) -> JsonType | None:
 
 def _parts(value: Any, copy: Any) -> Iterator[tuple[object, object, object]] | None:  # noqa: ANN401  # any two values
     """Pair the parts of a value with those of its copy, after their names; None if there are no corresponding ones."""
-    if isinstance(value, list | tuple | deque) and isinstance(copy, list | tuple | deque) and len(value) == len(copy):
+    if isinstance(value, _SEQUENCES) and isinstance(copy, _SEQUENCES) and len(value) == len(copy):
         return zip(count(), value, copy)
     if isinstance(value, DICTS) and isinstance(copy, DICTS) and value.keys() == copy.keys():
         keys = {key: key for key in copy}
         return (part for key, each in value.items() for part in ((KEY, key, keys[key]), (key, each, copy[key])))
-    if isinstance(value, set | frozenset) and value == copy:
+    if isinstance(value, _SETS) and value == copy:
         members = {each: each for each in copy}
         return ((EACH, each, members[each]) for each in value)
     if type(value) is type(copy) and (attributes := attributes_of(type(value))) is not None:
