@@ -35,7 +35,10 @@ def noting_skips() -> Iterator[set[Skip]]:
 def note_skip(number: int, migration: Convert, field: str) -> None:
     """Note a record that lacks `field`, which is the converted field or a record on the way to it."""
     if (found := _skips.get()) is not None:
-        remedy = "run migrate_object() with the deployed code first, which stores the default"
+        remedy = (
+            "run migrate_object() with the deployed code first, which stores the default. A pending timer with such a "
+            "record must run before the deployment"
+        )
         if field == migration._segments[-1]:
             remedy = "add former_default=VALUE to that Convert, with the default that the field had before it"
         path = migration._written  # for a timer, the migration has been moved to an argument
