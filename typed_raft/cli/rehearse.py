@@ -30,6 +30,7 @@ from typed_raft.objects.worker.process import describe_import_error, load_as_wor
 from typed_raft.objects.worker.sources import Sources
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.terminal import as_line
 from util.wording import counted
 
 _VALUES_PER_UPDATE: Final = 100
@@ -98,12 +99,12 @@ def main(arguments: list[str]) -> int:
             raise ObjectError(f"Nothing was tried: {parsed.address} has no objects, up to entry {moment}.")
         if effects := rehearsal.effects:
             lines = (line for each in effects for line in _lines_of(each, with_values=parsed.examples))
-            sys.stdout.write("Plan:\n" + "".join(f"  {line}\n" for line in lines) + "\n")
+            sys.stdout.write("Plan:\n" + "".join(f"  {as_line(line)}\n" for line in lines) + "\n")
         elif not rehearsal.refusals:
             sys.stdout.write("Plan: no stored value changes.\n")
         for each in rehearsal.refusals:
             what = counted(each.count, each.unit) + _REASONS[each.reason]
-            sys.stdout.write(f"{each.place}: {what}, for example in {each.key}\n")
+            sys.stdout.write(as_line(f"{each.place}: {what}, for example in {each.key}") + "\n")
             sys.stdout.write("".join(f"  {line}\n" for line in each.example.splitlines()) + "\n")
         read = f"{counted(rehearsal.values, 'value')} and {counted(rehearsal.timers, 'pending timer')}"
         verdict = counted(len(rehearsal.refusals), "refusal") if rehearsal.refusals else "no refusals"
@@ -116,7 +117,7 @@ def main(arguments: list[str]) -> int:
 def _lines_of(effect: Effect, *, with_values: bool) -> Iterator[str]:
     sign, words = _EFFECTS[effect.kind]
     what = f"{counted(effect.count, 'value')}{' in timers' * (effect.unit == 'timer')} {words.format(effect.detail)}"
-    where = effect.key if effect.entry is None else f"{effect.key}, key {effect.entry:.100}"
+    where = effect.key if effect.entry is None else f"{effect.key}, key {effect.entry or '""':.100}"
     yield f"{sign} {effect.place}: {what}, for example in {where}"
     if with_values and (effect.before or effect.after):
         yield f"    before: {effect.before or '(no value)'}"

@@ -6,7 +6,7 @@ from dataclasses import field, make_dataclass, replace
 from typing import Annotated, Any, NamedTuple
 
 import pytest
-from pydantic import BaseModel, Field, PositiveInt, SecretStr
+from pydantic import AfterValidator, BaseModel, Field, PlainSerializer, PositiveInt, SecretStr
 
 from tests.typed_raft.objects.local_objects import hashes, planned, rehearsal_of, rehearsed
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
@@ -201,9 +201,54 @@ def test_examples_are_masked_if_either_side_is_a_secret():
 
 
 def test_secret_does_not_mask_the_other_fields_of_its_record():
-    kind = record(word=str, fee=int)
-    steps = converting("rows.*.word", str, SecretStr, SecretStr), Remove("rows.*.fee")
-    assert examples(deployed(holding(kind, kind("x", 5)), record(word=SecretStr), *steps))["Shop.rows.*.fee"][0] == "5"
+    kind = record(word=SecretStr, fee=int)
+    new = deployed(holding(kind, kind(SecretStr("x"), 5)), kind, converting("rows.*.fee", int, int, lambda it: -it))
+    assert examples(new) == {"Shop.rows.*.fee": ("5", "-5")}
+
+
+def test_examples_are_masked_if_a_secret_has_no_mark():
+    class Revealing(BaseModel):
+        word: Annotated[SecretStr, PlainSerializer(SecretStr.get_secret_value, when_used="json"), Field(min_length=9)]
+
+    plain, secret, copied = record("Revealing", word=str), record(word=SecretStr), record(copy=str)
+    of_plain, of_secret = holding(plain, plain("hunter2")), holding(secret, secret(SecretStr("hunter2")))
+    reveal = converting("rows.*.word", SecretStr, str, SecretStr.get_secret_value)
+    of_dict = shop(words=(dict[str, str], {}))[1](lambda it: it.words.update(a="hunter2"))
+    forget = converting("words", dict[str, str], dict[str, str], lambda _: {})
+    for new in (
+        deployed(of_plain, Revealing),
+        deployed(of_plain, Revealing, converting("rows.*.word", str, str, str.upper)),
+        deployed(of_secret, copied, reveal, converting("rows.*", plain, copied, lambda it: copied(it.word))),
+        deployed(of_secret, record(word=dict[str, str]), converting("rows.*.word.*", str, str, str.upper)),
+        shop(of_dict, forget, ToMap("words"), words=Map[str, SecretStr])[0],
+    ):
+        assert {text for pair in examples(new).values() for text in pair} - {None} == {"**********"}
+
+
+def test_refusal_leaves_out_the_message_of_a_function_that_takes_a_secret():
+    def shop_of(kind, *migrations):
+        class Shop(Replicated, migrations=migrations):
+            rows: Map[int, kind]
+
+            @command
+            def put(self, pin: kind) -> None:
+                self.rows[0] = pin
+                self.call_later(60, self.put, pin)
+
+        return Shop
+
+    def parse(pin: SecretStr) -> int:
+        return int(pin.get_secret_value())
+
+    (old := shop_of(SecretStr).local()).put(SecretStr("hunter2"))
+    refusals = rehearsed(shop_of(int, Convert("rows.*", parse, affects={"put": {"pin": parse}})).local(data_of=old))
+    found = [(each.unit, "ValueError in parse, line" in each.example, "hunter2" in each.example) for each in refusals]
+    assert found == [("timer", True, False), ("value", True, False)]
+
+
+def test_number_that_becomes_a_bool_is_converted():
+    new = deployed(holding(list[int], [0, 1], [2]), list[bool], converting("rows.*.*", int, bool, bool))
+    assert planned(new) == {("rows.*.*", "converted"): 3}
 
 
 @pytest.mark.parametrize(
@@ -233,6 +278,22 @@ def test_values_that_violate_a_new_constraint_are_only_counted():
     found = [(each.place, each.kind, each.count, each.detail, each.after) for each in rehearsal.effects]
     assert found == [("Shop.rows.*.*.total", "invalid", 2, "Input should be greater than 0", "0")]
     assert rehearsal.refusals == []
+
+
+def test_keys_that_violate_a_new_constraint_are_counted():
+    new, _ = shop(holding(str, "a", "b"), rows=Map[PositiveInt, str])
+    assert (planned(new), rehearsed(new)) == ({("rows.$key", "invalid"): 1}, [])
+
+
+def test_invalid_value_is_validated_once_if_an_equal_one_replaces_it():
+    seen = []
+
+    def reject(value):
+        seen.append(value)
+        raise ValueError(value)
+
+    new = deployed(holding(int, 7), Annotated[int, AfterValidator(reject)])
+    assert (planned(new), seen) == ({("rows.*", "invalid"): 1}, [7])
 
 
 def test_slow_conversions_are_counted_but_a_single_pause_is_not(monkeypatch):

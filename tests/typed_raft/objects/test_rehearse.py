@@ -31,7 +31,7 @@ class Café(Replicated):
     @command
     def fill(self, count: int) -> None:
         self.items.update({f"é{at}": Item(str(at) if at % 100 else "free" + "e" * at) for at in range(count)})
-        self.stock = {"é": 1, "b": 2}
+        self.stock = {"é\\n\\x1b[2J": 1, "b": 2}
         self.call_later(3600, self.close, count)
 
     @command
@@ -94,7 +94,7 @@ def test_each_refusal_is_listed_once_until_its_advice_is_followed_and_nothing_is
         "  ~ Café.items.*.price: 302 values converted, for example in object:Café:a, key é0",
         '      before: "free"',
         "      after:  0",
-        "  > Café.stock: 4 values moved to a Map, for example in object:Café:a, key é",
+        "  > Café.stock: 4 values moved to a Map, for example in object:Café:a, key é\\n\\x1b[2J",
     ]
     same = run("rehearse", tmp_path / "backup.db", "--objects", tmp_path / "old.py")
     assert (same.returncode, same.stdout.splitlines()[0]) == (0, "Plan: no stored value changes.")

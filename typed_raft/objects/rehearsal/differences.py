@@ -1,13 +1,18 @@
 """The differences between two forms of one value's JSON, by the paths that migrations use."""
 
 from collections.abc import Iterator
+from itertools import starmap
 from typing import Final
+
+import msgspec
 
 from typed_raft.objects.rehearsal.effects import ABSENT, Finding, Kind
 from typed_raft.objects.values.graphs import Graph
 from typed_raft.objects.values.json_types import EACH, KEY, TYPE_KEY, UNSET_KEY
 from typed_raft.objects.values.unknown import Json
+from util.secret_values import SECRET_KEY
 
+_CONTAINERS: Final = (dict, list)
 _MARKS: Final = frozenset({TYPE_KEY, UNSET_KEY})
 
 
@@ -24,7 +29,7 @@ class Comparison:
 
     def compare(self, path: str, before: Json, between: Json, after: Json) -> None:
         """Find the differences at a path and below it."""
-        if before == after:
+        if _is_same(before, after):
             return
         if before is ABSENT:
             kind = Kind.FILLED if between is ABSENT else Kind.CONVERTED
@@ -38,11 +43,13 @@ class Comparison:
 
     def _compare_parts(self, path: str, before: Json, between: Json, after: Json) -> bool:
         """Compare two values part by part. Return False if their parts do not correspond."""
-        if not isinstance(after, dict | list) or (path := self._graph.home_of(after, path)) not in self._graph.shape:
+        if not isinstance(after, _CONTAINERS) or (path := self._graph.home_of(after, path)) not in self._graph.shape:
             return False
         between = between if type(between) is type(after) else after
         if isinstance(after, list):
             return self._compare_arrays(path, before, between, after)
+        if SECRET_KEY in before:  # its text would lose the mark
+            return False
         if f"{path}.{KEY}" in self._graph.shape:
             self._compare_dicts(path, before, between, after)
             return True
@@ -57,8 +64,8 @@ class Comparison:
         ):
             return False
         for key in before | after:
-            if (old := before.get(key, ABSENT)) != (new := after.get(key, ABSENT)) and key not in _MARKS:
-                self.compare(f"{path}.{key}", old, between.get(key, ABSENT), new)
+            if key not in _MARKS:
+                self.compare(f"{path}.{key}", before.get(key, ABSENT), between.get(key, ABSENT), after.get(key, ABSENT))
         return True
 
     def _compare_dicts(self, path: str, before: Json, between: Json, after: Json) -> None:
@@ -90,6 +97,16 @@ class Comparison:
         return True
 
 
+def _is_same(one: Json, other: Json) -> bool:
+    """Return True for equal JSON. Unlike in Python, `true` is not 1."""
+    if one != other:
+        return False
+    if not isinstance(one, _CONTAINERS):
+        return isinstance(one, bool) == isinstance(other, bool)
+    pairs = ((each, other[key]) for key, each in one.items()) if isinstance(one, dict) else zip(one, other, strict=True)
+    return msgspec.json.encode(one) == msgspec.json.encode(other) or all(starmap(_is_same, pairs))
+
+
 def _unordered(part: Json) -> str:
     """Return a text that is equal for JSON which differs only in its order."""
     if isinstance(part, dict):
@@ -112,7 +129,7 @@ def taken(before: Json, after: Json, new_name: str) -> Iterator[Json]:
         for key, each in before.items():
             if key not in after:
                 yield each
-            if isinstance(each, dict | list):
+            if isinstance(each, _CONTAINERS):
                 yield from taken(each, after.get(key, after.get(new_name)), new_name)
     elif isinstance(before, list) and isinstance(after, list):
         for old, new in zip(before, after, strict=False):

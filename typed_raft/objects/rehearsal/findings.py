@@ -1,7 +1,6 @@
 """The effects of a deployment on one stored value, found in what the reader has made of it."""
 
-import typing
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 
@@ -9,19 +8,20 @@ import msgspec
 
 from typed_raft.objects.rehearsal.differences import Comparison, taken
 from typed_raft.objects.rehearsal.effects import ABSENT, Finding, Kind
+from typed_raft.objects.rehearsal.masking import marking_secrets
 from typed_raft.objects.timers import ReadArguments
 from typed_raft.objects.values import shapes
 from typed_raft.objects.values.codec import Codec
 from typed_raft.objects.values.graphs import Graph
-from typed_raft.objects.values.json_types import EACH
+from typed_raft.objects.values.json_types import EACH, KEY
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.values.violations import Violation
-from typed_raft.objects.versions.changes import Change, final_paths
+from typed_raft.objects.versions.changes import Change
 from typed_raft.objects.versions.migrations import Convert
 from typed_raft.objects.versions.schema import Field, Signature
 
 
-def changes_in(
+def _changes_in(
     name: str, graph: Graph, key: str | None, changes: Sequence[Change], forms: Sequence[bytes]
 ) -> list[Finding]:
     """Compare the `forms` of a value, or of a Map's entry: as stored, after the `changes`, and as read."""
@@ -31,9 +31,15 @@ def changes_in(
     for change in changes:
         before = _with_new_names(name, change, before, comparison.found)
     comparison.compare("" if key is None else f".{EACH}", before if key is None else before[key], between, after)
-    if not any(_converts_secret(each.migration._codecs) for each in changes if isinstance(each.migration, Convert)):
-        return comparison.found
-    return [each._replace(is_secret=_may_be_secret(graph, changes, each.path)) for each in comparison.found]
+    return comparison.found
+
+
+def changes_in_field(
+    field: Field, key: str | None, changes: Sequence[Change], forms: Sequence[bytes]
+) -> Iterable[Finding]:
+    """Compare the `forms` of a field's value, or of its entry `key`."""
+    found = _changes_in(field.name, field.graph, key, changes, forms)
+    return marking_secrets(found, field.values, changes, in_map=field.keys is not None)
 
 
 def changes_in_timer(name: str, method: Signature, stored: bytes, read: ReadArguments) -> Iterator[Finding]:
@@ -50,7 +56,8 @@ def changes_in_timer(name: str, method: Signature, stored: bytes, read: ReadArgu
         except TypeError:  # a validator has returned a value of another type
             known = converted
         if changes or known != original:
-            yield from changes_in(path, _graph_of(codec), None, changes, (original, converted, known))
+            found = _changes_in(path, _graph_of(codec), None, changes, (original, converted, known))
+            yield from marking_secrets(found, codec, changes, in_map=False)
 
 
 @cache
@@ -76,29 +83,21 @@ def _with_new_names(name: str, change: Change, value: Json, found: list[Finding]
     return value
 
 
-@cache
-def _converts_secret(codecs: tuple[Codec, Codec]) -> bool:
-    """Return True if a function takes or returns a secret, so that a value without the mark may be one too."""
-    return any(_is_secret(each.annotation) for codec in codecs for _, each in shapes.types_in(codec.type))
+def violations_in(
+    field: Field, violations: Sequence[Violation], known: bytes, changes: Sequence[Change]
+) -> Iterable[Finding]:
+    """Return the constraints that a value violates after the `changes`, by the paths of its parts."""
+    return marking_secrets(_located(field, violations, known), field.values, changes, in_map=field.keys is not None)
 
 
-def _is_secret(annotation: object) -> bool:
-    return hasattr(annotation, "get_secret_value") or any(map(_is_secret, typing.get_args(annotation)))
+def violations_of_key(field: Field, name: str) -> Iterator[Finding]:
+    """Yield the constraints that the key of a Map's entry violates."""
+    assert field.keys is not None
+    for violation in field.keys.violations(field.keys.encode(field.keys.key_of(name))):
+        yield Finding(f"{field.name}.{KEY}", Kind.INVALID, detail=violation.msg)
 
 
-def _may_be_secret(graph: Graph, changes: Sequence[Change], path: str) -> bool:
-    """Return True if a path overlaps that of a function which converts a secret. In a recursive type, any may."""
-    inside = "".join(path.partition(".")[1:])
-    return bool(graph.homes) or any(
-        shapes.is_within(inside, at) or shapes.is_within(at, inside)
-        for change, final in zip(changes, final_paths(changes), strict=True)
-        if isinstance(change.migration, Convert) and _converts_secret(change.migration._codecs)
-        for at in (change.migration._inside, final)
-    )
-
-
-def violations_in(field: Field, violations: Sequence[Violation], known: bytes) -> Iterator[Finding]:
-    """Yield the constraints that a value violates, by the paths of its parts."""
+def _located(field: Field, violations: Sequence[Violation], known: bytes) -> Iterator[Finding]:
     graph, whole = field.graph, msgspec.json.decode(known)
     for violation in violations:
         path, part = "" if field.keys is None else f".{EACH}", whole

@@ -53,10 +53,16 @@ def _origin_of(error: BaseException | None) -> Iterator[object]:
 
     Our own further lines are left out, because they depend on the way through the value.
     """
+    for link in chain_of(error):
+        lines = [(frame.f_globals.get("__name__", ""), line) for frame, line in walk_tb(link.__traceback__)]
+        others = (each for each in lines if not each[0].startswith("typed_raft."))
+        yield type(link), frozenset({*others, *lines[-1:]})
+
+
+def chain_of(error: BaseException | None) -> Iterator[BaseException]:
+    """Yield an error, and each one behind it."""
     seen = set[int]()
     while error is not None and id(error) not in seen:
         seen.add(id(error))
-        lines = [(frame.f_globals.get("__name__", ""), line) for frame, line in walk_tb(error.__traceback__)]
-        others = (each for each in lines if not each[0].startswith("typed_raft."))
-        yield type(error), frozenset({*others, *lines[-1:]})
+        yield error
         error = error.__cause__ or error.__context__

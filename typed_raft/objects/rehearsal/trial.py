@@ -10,11 +10,13 @@ import msgspec
 from protocol.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, MethodCall
 from protocol.timers import FAILED, TimerRecord, decode_timer
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.execution.entries import Entry
 from typed_raft.objects.execution.hashes import HashWithBacklog
 from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.rehearsal.effects import ABSENT, Effect, Effects, Finding, Kind
-from typed_raft.objects.rehearsal.findings import changes_in, changes_in_timer, violations_in
+from typed_raft.objects.rehearsal.findings import changes_in_field, changes_in_timer, violations_in, violations_of_key
+from typed_raft.objects.rehearsal.masking import marking_secrets, without_secrets
 from typed_raft.objects.rehearsal.refusals import Reason, Refusal, Refusals
 from typed_raft.objects.rehearsal.stored import Calls, StoredObject
 from typed_raft.objects.replicated import Replicated, schema_of
@@ -103,7 +105,8 @@ class _Trial:
             self._rehearsal._effects.add(self._schema.label, self._key, entry, unit, each)
 
     def _refuse(self, path: str, unit: str, reason: Reason, error: Exception | None, text: str = "") -> None:
-        first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text or str(error))
+        text = without_secrets(text or str(error), error, self._schema)
+        first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text)
         self._rehearsal._refusals.add(first, error)
 
     def _refuse_skips(self, skips: set[Skip], unit: str) -> bool:
@@ -167,23 +170,28 @@ class _Trial:
             self._refuse_skips(skips, "value")
         loaded, codec = entry.loaded, entry.codec
         assert loaded is not None
+        changes: Sequence[Change] = ()
         if text is None:
-            self._note(None, [Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))])
+            filled = Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))
+            self._note(None, marking_secrets([filled], field.values, (), in_map=False))
         else:
             stamp, original = split_stamp(text.encode("latin-1"))
             if (changes := placement.reading(stamp).changes) or original != loaded.known:
-                self._note(
-                    key, changes_in(field.name, field.graph, key, changes, (original, loaded.stored, loaded.known))
-                )
+                self._note(key, changes_in_field(field, key, changes, (original, loaded.stored, loaded.known)))
             if stopwatch.is_slow(changes, original, key):
                 self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
         if entry.must_save or codec.traits.records or codec.traits.may_be_deep or codec.has_constraints:
-            try:
-                state.rehearse_replacement(entry, constructor_defaults(codec.type))
-            except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
-                self._refuse(field.name, "value", Reason.REPLACE, error)
-            if state.kept_violations:
-                self._note(key, violations_in(field, state.kept_violations, loaded.known))
+            self._try_replacement(state, entry)
+        if state.kept_violations:
+            self._note(key, violations_in(field, state.kept_violations, loaded.known, changes))
+        if field.keys is not None and field.keys.has_constraints:
+            self._note(key, violations_of_key(field, name))
+
+    def _try_replacement(self, state: State, entry: Entry) -> None:
+        try:
+            state.rehearse_replacement(entry, constructor_defaults(entry.codec.type))
+        except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
+            self._refuse(entry.placement.field.name, "value", Reason.REPLACE, error)
 
 
 class _Stopwatch:
@@ -213,7 +221,7 @@ def _changes_of_dict(placement: Placement, text: str, stopwatch: _Stopwatch) -> 
     if new_stamp != stamp:
         changes = [each for each in placement.reading(stamp).changes if each.number <= int(new_stamp)]
         forms = original, *[msgspec.json.encode(entries)] * 2
-        yield from changes_in(placement.field.name, placement.field.graph, None, changes, forms)
+        yield from changes_in_field(placement.field, None, changes, forms)
         if stopwatch.is_slow(changes, original, None):
             yield Finding(placement.field.name, Kind.SLOW)
 
