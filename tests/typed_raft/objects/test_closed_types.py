@@ -156,6 +156,23 @@ class AmountWithSetter(Amount):
     cents = property(lambda self: self._cents, lambda self, cents: vars(self).update(_cents=cents))
 
 
+class AmountWithDefault(Amount):
+    cents = 0
+
+
+class AmountWithParts(Amount):
+    parts = property(lambda self: self._parts)
+
+
+class AmountWithCopies(Amount):
+    parts = property(lambda self: list(self._parts))
+
+
+class HashableDict(dict):
+    def __hash__(self):
+        return hash(frozenset(self.items()))
+
+
 class Ticket:
     def __hash__(self):
         return id(self)
@@ -170,6 +187,7 @@ def with_constant(value, annotation=Final):
     [
         *(Totals(), Box([]), (Box(Totals()),), Random(1), MappingProxyType({1: []}), iter(())),
         *(Amount(cents=1), AmountWithSetter(_cents=1), SealedAmount(parts=[]), Ticket()),
+        *(AmountWithDefault(), AmountWithParts(_parts=[]), HashableDict()),
     ],
 )
 def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value):
@@ -186,7 +204,7 @@ def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value)
         *(logging.getLogger("a"), logging.LoggerAdapter(logging.getLogger("a")), structlog.get_logger()),
         *(pydantic.TypeAdapter(int), msgspec.json.Decoder(int), msgspec.json.Encoder()),
         *(Version("1.4"), msgspec.Meta(gt=0)),
-        *(Amount(_cents=1), SealedAmount(cents=1), Box(Version("2"))),
+        *(Amount(_cents=1), SealedAmount(cents=1), Box(Version("2")), AmountWithCopies(_parts=(1,))),
     ],
     ids=lambda value: type(value).__name__,
 )

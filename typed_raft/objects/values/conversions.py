@@ -4,6 +4,7 @@ import gc
 import inspect
 import sys
 from collections import Counter
+from collections.abc import MutableMapping, MutableSequence, MutableSet
 from contextlib import suppress
 from datetime import date, datetime, time, tzinfo
 from enum import Enum
@@ -23,6 +24,7 @@ _CONVERTED: Final = frozenset({int, float, str, bytes, bytearray, memoryview, *_
 _BASES: Final = (*_COLLECTIONS, date, datetime, time, UUID)
 """The classes whose subclasses get the same JSON."""
 _USUAL: Final = frozenset({*_CONVERTED, *_BASES})
+_MUTABLE: Final = MutableMapping, MutableSequence, MutableSet
 _TRUSTED: Final = sys.stdlib_module_names | {"pydantic", "pydantic_core"}
 """The libraries that keep Python's rule that only an immutable class has a hash of its value."""
 _WITHOUT_DATA: Final = (
@@ -93,15 +95,21 @@ def can_change(value: Any) -> bool:  # noqa: ANN401  # any attribute of a class
 
 
 def _is_sealed(value: object) -> bool:
-    """Return True if a value is hashable by its contents, and has no public attribute that can be assigned."""
+    """Return True if a value is hashable by its contents, and has no public part that can be assigned or changed."""
     cls, contents = type(value), {}
+    if isinstance(value, _MUTABLE):
+        return False
     for name in (each for each in dir(value) if not each.startswith("_")):
         member = inspect.getattr_static(cls, name, None)
-        if isinstance(member, cached_property) or (isinstance(member, property) and member.fset is None):
+        is_method = hasattr(type(member), "__get__") and not inspect.isdatadescriptor(member)
+        if isinstance(member, cached_property) or (is_method and name not in getattr(value, "__dict__", ())):
             continue
-        if inspect.isdatadescriptor(member) or name in getattr(value, "__dict__", ()):
-            with suppress(Exception):  # an empty slot, or a getter that fails
-                contents[name] = getattr(value, name)
+        with suppress(Exception):  # an empty slot, or a getter that fails
+            content = getattr(value, name)
+            if not isinstance(member, property) or member.fset is not None:
+                contents[name] = content
+            elif isinstance(content, _MUTABLE) and content is getattr(value, name):  # it is no copy
+                return False
     try:
         hash((value, *contents.values()))
     except TypeError:
