@@ -42,6 +42,11 @@ def search_lazy_imports(wanted: str, home: str) -> None:
         pass
 
 
+def own_attribute(owner: object, name: str) -> object:
+    """Return what a module or class has bound to a name, and import it if it is lazy. Raises KeyError or TypeError."""
+    return getattr(owner, name) if type(value := vars(owner)[name]) is _LAZY else value
+
+
 def is_undefined(error: Exception) -> bool:
     """Return True if an annotation has failed for a name that may be defined later, as in a cycle of lazy imports."""
     is_in_module = isinstance(error, AttributeError) and isinstance(error.obj, types.ModuleType)
@@ -55,9 +60,9 @@ def _imports(waiting: list[str], done: set[str]) -> Iterator[str]:
         if name.partition(".")[0] in _SKIPPED or not isinstance(module, types.ModuleType) or name in done:
             continue
         done.add(name)
-        for key, value in list(vars(module).items()):
+        for key in list(vars(module)):
             with suppress(Exception):
-                waiting += _modules_of(getattr(module, key) if type(value) is _LAZY else value)
+                waiting += _modules_of(own_attribute(module, key))
             yield f"{name}.{key}"
 
 

@@ -110,6 +110,55 @@ def test_caller_imports_a_lazy_name_only_to_find_an_exception_and_nothing_that_o
     ]
 
 
+LIBRARY = {
+    "library/__init__.py": "lazy from library._errors import Exported",
+    "library/_errors.py": "class Exported(Exception):\n    __module__ = 'library'",
+    "slow.py": """
+import sys
+if hook := getattr(sys, "while_importing", None):
+    hook()
+class Slow(Exception): pass
+""",
+    "shop.py": """
+import library
+from typed_raft import Replicated, command
+lazy from slow import Slow
+
+class Shop(Replicated):
+    @command
+    def fail(self, how: str) -> None:
+        raise Slow if how == "slow" else library.Exported
+""",
+    "caller.py": """
+import sys, threading, time, typed_raft
+from typed_raft.testing import LocalCluster
+from shop import Shop
+
+def show(how):
+    try:
+        shop.fail(how)
+    except Exception as error:
+        sys.stdout.write(type(error).__name__ + "\\n")
+
+def run_until_it_ends_or_waits_for_the_import():
+    other.start()
+    while (frame := sys._current_frames().get(other.ident)) and frame.f_code.co_qualname != "_ModuleLock.acquire":
+        time.sleep(0.01)
+
+with LocalCluster(1, options=["--objects", "shop.py"]) as cluster, typed_raft.connect(cluster.addresses) as store:
+    shop, other = Shop.open(store, "main"), threading.Thread(target=show, args=["slow"])
+    show("exported")
+    sys.while_importing = run_until_it_ends_or_waits_for_the_import
+    show("slow")
+    other.join()
+""",
+}
+
+
+def test_caller_gets_an_exception_that_a_package_exports_lazily_or_another_thread_is_importing(tmp_path):
+    assert output_of(tmp_path, LIBRARY) == ["Exported", "Slow", "Slow"]
+
+
 CYCLE = """
 {future}
 from dataclasses import dataclass

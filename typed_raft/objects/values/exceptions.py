@@ -4,6 +4,7 @@ import sys
 import traceback
 from contextlib import suppress
 from functools import lru_cache
+from importlib import import_module
 from pathlib import Path
 from types import MemberDescriptorType
 from typing import Any, Final, NamedTuple
@@ -12,7 +13,7 @@ import msgspec
 
 from protocol.objects import ABORTED, NO_METHOD, RAISED
 from typed_raft.objects.errors import ObjectError, RemoteError
-from typed_raft.objects.lazy_names import search_lazy_imports
+from typed_raft.objects.lazy_names import own_attribute, search_lazy_imports
 from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.codec import Codec, CopyCodec
 from typed_raft.objects.values.violations import Violation, is_validation_error, validation_error, violations_of
@@ -233,9 +234,9 @@ def find_class(module: str, name: str, home: str) -> type:
     """Return a class of a module that the program imports, if only lazily. Raises KeyError or TypeError."""
     if (module := module or home) not in sys.modules:
         search_lazy_imports(module, home)
-    found: object = sys.modules[module]
+    found: object = import_module(module) if module in sys.modules else None  # another thread may be importing it
     for part in name.split("."):
-        found = vars(found)[part]
+        found = own_attribute(found, part)
     if not isinstance(found, type):
         raise TypeError(f"{module}.{name} is no class")
     return found
