@@ -1,10 +1,11 @@
 """A history of calls runs with the old release alone, with the new one, and with both. All runs must look the same."""
 
-import re
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from functools import cache
 from typing import NamedTuple
+
+import msgspec
 
 from tests.side_by_side.releases import Bridge, memory_of
 
@@ -17,8 +18,6 @@ RUNS = {
 }
 """The releases of the leader and of the caller at each step: old or new."""
 
-_IGNORED = re.compile(r'"(error|traceback)":"(\\.|[^"])*"|,"classes":\{("\w+":\{[^{}]*\},?)+\}')
-"""The parts of a timer that may differ: its error, and the names of its classes, which release 2.1.0 does not store."""
 _START = datetime(2030, 1, 1, tzinfo=UTC)
 
 
@@ -69,12 +68,28 @@ def _attempt(function, *arguments):
         return Refusal(type(error).__name__, str(error))
 
 
+def _timer(entry):
+    """Return the parts of a timer, without the names of its classes, which release 2.1.0 does not store.
+
+    Of its error and traceback, which quote a release's messages and lines, only their presence counts.
+    """
+    parts = _members(entry.encode("latin-1"))
+    version = _members(parts.pop("version", b"{}"))
+    version.pop("classes", None)
+    has_texts = [parts.pop(name, b'""') != b'""' for name in ("error", "traceback")]
+    return list(parts.items()), list(version.items()), has_texts
+
+
+def _members(encoded):
+    return {name: bytes(each) for name, each in msgspec.json.decode(encoded, type=dict[str, msgspec.Raw]).items()}
+
+
 def _stored(hashes):
-    """Return the schema record and the other data, without the timers' random IDs and their `_IGNORED` parts."""
+    """Return the schema record and the other data, without the timers' random IDs."""
     data = {name: dict(entries) for name, entries in hashes.items()}
     record, due = data.get("", {}).pop("$schema", None), data.pop("$due", {})
     timers = data.pop("$timers", {})
-    data["$timers"] = sorted((_IGNORED.sub("", entry), due.get(timer)) for timer, entry in timers.items())
+    data["$timers"] = sorted((_timer(entry), due.get(timer)) for timer, entry in timers.items())
     return record, {name: entries for name, entries in data.items() if entries}
 
 
