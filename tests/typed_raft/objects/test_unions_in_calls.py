@@ -9,6 +9,7 @@ import pytest
 
 from tests.typed_raft.objects.local_objects import Table, hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, command, query
+from typed_raft.objects.caller import handles
 
 
 def record(name, *fields):
@@ -39,6 +40,21 @@ def ledger(entry, *migrations):
             return [each for _, each in sorted(self.entries.items())]
 
     return Ledger
+
+
+def till(entry, argument, *migrations):
+    class Till(ledger(entry), migrations=list(migrations)):
+        noted: str = ""
+
+        @command
+        def note(self, value: argument) -> None:
+            self.noted = repr(value)
+
+        @command
+        def note_later(self, value: argument) -> None:
+            self.call_later(60, self.note, value)
+
+    return Till
 
 
 def caller(cls, leader):
@@ -77,25 +93,37 @@ def test_timer_never_gives_its_record_to_another_class_of_a_union():
         ledger(Twin | record("Note", "text")).local(data_of=old).advance_time(60)
 
 
-@pytest.mark.parametrize(
-    ("other", "is_stored", "runs"), [(Twin, True, True), (Wider, False, True), (Twin, False, False)]
-)
-def test_timer_without_names_of_classes_runs_if_the_object_or_the_fields_show_the_class(other, is_stored, runs):
+@pytest.mark.parametrize(("other", "runs"), [(Twin, False), (Wider, False), (record("Note", "text"), True)])
+def test_timer_without_names_of_classes_runs_only_if_its_keys_fit_one_class(other, runs):
     (old := ledger(Charge).local()).book_later(1, Charge(5))
-    if is_stored:
-        old.book(2, Charge(6))
+    old.book(2, Charge(6))
     forget_timers_classes(old)
     (new := ledger(other | Charge).local(data_of=old)).advance_time(60, raises=False)
     assert new.entries.get(1) == (Charge(5) if runs else None)
 
 
-@pytest.mark.parametrize("has_names", [True, False])
-def test_timer_gets_the_migrations_from_before_the_union(has_names):
+def test_timer_without_names_of_classes_does_not_miss_a_former_default():
+    (old := ledger(Charge).local()).book_later(1, Charge(5))
+    forget_timers_classes(old)
+    union = record("Charge", "cents", ("vat", int, 21)) | record("Note", "text")
+    with pytest.raises(ObjectError, match="changes value"):
+        ledger(union, Convert("entries.*.vat", to_cents, affects=[], former_default=19)).local(
+            data_of=old
+        ).advance_time(60)
+
+
+def test_timer_follows_a_renamed_class_but_does_not_go_to_one_that_shared_a_union_with_its_own():
+    (old := ledger(Charge).local()).book_later(1, Charge(5))
+    assert ledger(Twin).local(data_of=old).list_timers()[0].error == ""
+    ledger(Charge | Twin).local(data_of=old).book(2, Twin(6))
+    with pytest.raises(ObjectError, match="value is sent as Charge and read as Twin"):
+        ledger(Twin).local(data_of=old).advance_time(60)
+
+
+def test_timer_gets_the_migrations_from_before_the_union():
     first, last = record("Charge", "euros", "fax"), record("Charge", "cents", ("vat", int, 0))
     (old := ledger(first).local()).book_later(1, first(5, 0))
     old.book(2, first(6, 0))
-    if not has_names:
-        forget_timers_classes(old)
     steps = (
         Remove("entries.*.fax"),
         Convert("entries.*.euros", to_cents, affects=[]),
@@ -155,9 +183,24 @@ def test_older_caller_sends_and_gets_its_class_and_is_refused_the_other(other):
         older.all()
 
 
-def test_older_caller_is_refused_if_nothing_shows_its_class():
-    (leader := ledger(Twin | Charge).local()).book(1, Twin(5))
-    for call in (older := caller(ledger(Charge), leader)).all, lambda: older.book(2, Charge(6)):
+@pytest.mark.parametrize("sent", [Charge, Twin])
+def test_older_caller_keeps_its_class_whatever_the_object_has_stored(sent):
+    (old := till(Charge, sent).local()).book(1, Charge(5))
+    leader = till(Charge | Twin, Charge | Twin).local(data_of=old)
+    caller(till(Charge, sent), leader).note(sent(7))
+    assert leader.noted == repr(sent(7))
+
+
+def test_older_caller_is_not_taken_for_a_class_that_has_its_former_fields():
+    leader = ledger(record("Charge", "cents", "vat") | Twin).local()
+    with pytest.raises(ObjectError, match=r"^Ledger.book differs .* missing required field `vat`"):
+        caller(ledger(Charge), leader).book(1, Charge(5))
+
+
+def test_caller_that_cannot_name_its_classes_is_refused_unless_its_keys_fit_one_class(monkeypatch):
+    monkeypatch.setattr(handles, "SEND_CLASSES", "unknown to release 2.1.0")
+    (older := caller(ledger(Charge), ledger(Charge | record("Note", "text")).local())).book(1, Charge(5))
+    for call in older.all, lambda: caller(ledger(Charge), ledger(Charge | Twin).local()).book(1, Charge(5)):
         with pytest.raises(ObjectError, match="differs between the caller and the leader"):
             call()
 
@@ -195,24 +238,46 @@ def test_known_class_with_a_newer_field_is_not_replaced_beside_an_unknown_one():
         old.set(2, [Charge(1)])
 
 
-def test_timer_of_a_class_that_has_joined_after_a_convert_does_not_get_it():
-    def till(entry, *migrations):
-        class Till(ledger(entry), migrations=list(migrations)):
-            refunded: int = 0
+@pytest.mark.parametrize("has_entries", [True, False])
+def test_timer_is_refused_if_its_class_may_have_joined_before_or_after_a_convert(has_entries):
+    convert = Convert("entries.*.cents", to_cents, affects=[])
+    (old := till(Charge, Twin).local()).note_later(Twin(7))
+    if has_entries:
+        old.book(1, Charge(5))
+    till(Charge, Twin, convert).local(data_of=old).note(Twin(0))
+    with pytest.raises(
+        ValueError, match="does not show whether it was meant for this record's class: name the classes"
+    ):
+        till(Charge | Twin, Twin, convert).local(data_of=old).advance_time(60)
 
-            @command
-            def refund(self, value: Twin, *, is_due: bool = False) -> None:
-                if is_due:
-                    self.refunded = value.cents
-                else:
-                    self.call_later(60, self.refund, value, is_due=True)
 
-        return Till
+@pytest.mark.parametrize(
+    ("before", "path", "cents"),
+    [
+        (Charge | Twin, "entries.*.cents", 700),
+        (Charge, "entries.*.<Twin>.cents", 700),
+        (Charge, "entries.*.<Charge>.cents", 7),
+    ],
+)
+def test_timer_runs_if_the_object_or_the_path_shows_whether_a_convert_is_meant_for_its_class(before, path, cents):
+    (old := till(before, Twin).local()).note_later(Twin(7))
+    old.book(1, Charge(5))
+    (new := till(Charge | Twin, Twin, Convert(path, to_cents, affects=[])).local(data_of=old)).advance_time(60)
+    assert new.noted == repr(Twin(cents))
 
-    (old := till(Charge).local()).book(1, Charge(5))
-    old.refund(Twin(7))
-    (new := till(Charge | Twin, Convert("entries.*.cents", to_cents, affects=[])).local(data_of=old)).advance_time(60)
-    assert (new.all(), new.refunded) == ([Charge(500)], 7)
+
+@pytest.mark.parametrize("is_timer", [True, False])
+def test_former_default_does_not_reach_a_class_that_has_gained_the_field_after_the_convert(is_timer):
+    charge, wider = record("Charge", "cents", ("vat", int, 21)), record("Wider", "cents", "reason", ("vat", int, 0))
+    convert = Convert("entries.*.vat", to_cents, affects=[], former_default=19)
+    (old := ledger(Charge | Wider).local()).book(0, Wider(5, 1))
+    (old.book_later if is_timer else old.book)(1, Wider(5, 1))
+    new = ledger(charge | wider, convert).local(data_of=old)
+    with pytest.raises((ValueError, ObjectError), match=r"names no class, .* first run migrate_object\(\)"):
+        new.advance_time(60) if is_timer else new.all()
+    (deployed := ledger(charge | Wider, convert).local(data_of=old)).advance_time(600)
+    deployed.migrate_object()
+    assert new.all() == [wider(5, 1, 0)] * 2
 
 
 def test_timer_with_a_deleted_field_runs_after_the_advised_remove():

@@ -56,6 +56,12 @@ def has_unions(first: Shape, second: Shape) -> bool:
     return ".<" in "".join(first) or ".<" in "".join(second)
 
 
+def joins_union(single: Shape, other: Shape) -> bool:
+    """Return True if the first shape has a single record where the other has a union of records."""
+    unions = (path for path, kinds in other.items() if "variant" in kinds)
+    return any("record" in (kinds := single.get(path, ())) and "variant" not in kinds for path in unions)
+
+
 def named(shape: Shape, classes: Mapping[str, str]) -> Shape:
     """Return a stored shape with the names of its `single_classes`."""
     return shape | {path + _NAME + name: [POSITION] for path, name in classes.items()}

@@ -4,6 +4,7 @@ import re
 import typing
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -59,6 +60,13 @@ class Change(NamedTuple):
     """True if a record without the field needs no `Convert`: the field has no default, or is removed later."""
     defaulted: int = 0
     """The number of segments before that field's own that are always records, so that their defaults contain it."""
+    is_doubtful: bool = False
+    """True if its path names no class, and this one may have joined the union or gained the field only afterwards."""
+
+    @property
+    def fills_default(self) -> bool:
+        """True for a `Convert` that states a former default."""
+        return isinstance(self.migration, Convert) and self.migration._has_default
 
     @property
     def taken(self) -> Shape:
@@ -85,11 +93,6 @@ class Change(NamedTuple):
         return segments.difference(self.migration._written.split("."))
 
     @property
-    def may_change_fields(self) -> bool:
-        """True if a record may have other fields afterwards."""
-        return not isinstance(self.migration, Convert) or bool(self.migration._codecs[0].traits.records)
-
-    @property
     def _makes_union(self) -> bool:
         """True for a `Convert` of a single record to a union. A record with a tag was written with its result type."""
         if not isinstance(self.migration, Convert) or self.migration._inside.endswith(">"):
@@ -111,7 +114,10 @@ class Change(NamedTuple):
         for segment in self.migration._segments:
             holders = (each for at in paths for each in self._own_classes(graph, at, segment) or [at])
             paths = [f"{each}.{segment}" for each in holders]
-        return [self._replace(migration=self.migration._respelled(each)) for each in paths]
+        found = [self._replace(migration=self.migration._respelled(each)) for each in paths]
+        if len(found) > 1 and self.fills_default:
+            return [each._replace(is_doubtful=each.migration._inside not in shape) for each in found]
+        return found
 
     def _own_classes(self, graph: Graph, union: str, segment: str) -> list[str]:
         stored, kinds = sorted(graph.classes(union)), graph.shape.get(union, ())
@@ -173,7 +179,7 @@ class Change(NamedTuple):
         migration, places = self.migration, self.places or [self.migration._inside]
         shape = shape if isinstance(migration, Rename) else Graph(shape).rehomed(places).shape
         for path in sorted(places, reverse=True):  # inner ones first
-            if isinstance(migration, Convert) and migration._has_default and path.rpartition(".")[0] in shape:
+            if self.fills_default and path.rpartition(".")[0] in shape:
                 shape = {path: []} | shape
             if path in shape and not (isinstance(migration, Remove) and is_position(shape, path)):  # it stays taken
                 kept = (
@@ -189,7 +195,8 @@ class Change(NamedTuple):
         """Return True if the path names a class of a union, and may be meant for values from before the union."""
         path = self.migration._inside
         return any(
-            "record" in shape.get(path[: tag.start()], ()) and path[: tag.start()] + path[tag.end() :] in shape
+            "record" in shape.get(path[: tag.start()], ())
+            and (self.fills_default or path[: tag.start()] + path[tag.end() :] in shape)
             for tag in re.finditer(r"\.<[^.]*>", path)
         )
 
@@ -266,6 +273,15 @@ class Change(NamedTuple):
         """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""
         for retag in self.retags:
             retag.apply(value)
+        if self.is_doubtful and self._changed(deepcopy(value)) != value:
+            raise ValueError(
+                f"the path {self.migration._written!r} names no class, and the object does not show whether it was "
+                "meant for this record's class: name the classes in a new migration's path, or first run "
+                "migrate_object() and the pending timers with the deployed code"
+            )
+        return self._changed(value)
+
+    def _changed(self, value: Json) -> Json:
         segments, graph = self.migration._segments, self.graph
         starts = _starts(graph, frozenset(self.places)) if graph.homes else {}
 
