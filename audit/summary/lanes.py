@@ -59,7 +59,8 @@ def _legend(columns: int) -> Iterator[str]:
 def _lane(life: IncarnationSummary, turns: list[RoleChange], scale: _Scale) -> str:
     """Render one replica's line of the role chart, with the term number at each point where it becomes leader.
 
-    If it had several roles within one column, the one closest to leader is shown.
+    If it had several roles within one column, the one closest to leader is shown. A term that does not fit is left out,
+    because a part of its digits would read as another term.
     """
     lane = [" "] * scale.columns
     begins = [RoleChange(at=life.began_at, role="follower", term=0), *turns]
@@ -69,10 +70,13 @@ def _lane(life: IncarnationSummary, turns: list[RoleChange], scale: _Scale) -> s
         for column in range(scale.column(turn.at), scale.column(end) + 1):
             if _RANKS.get(sign, 0) > _RANKS.get(lane[column], 0):
                 lane[column] = sign
-    for turn in turns:
-        if turn.role == "leader":
-            _write(lane, scale.column(turn.at), str(turn.term))
     last = scale.column(life.ended_at)
+    free_until = last + 1
+    for turn in reversed(turns):
+        column, term = scale.column(turn.at), str(turn.term)
+        if turn.role == "leader" and column + len(term) <= free_until:
+            _write(lane, column, term)
+            free_until = column
     if last + 1 < scale.columns and life.ending != "running":
         lane[last + 1] = "x"
     return "".join(lane).rstrip()

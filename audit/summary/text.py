@@ -101,13 +101,14 @@ def _anomalies(summary: Summary, painter: Painter) -> Iterator[str]:
 def _leaders(summary: Summary, endings: Mapping[str, str]) -> Iterator[str]:
     if not summary.leaderships:
         yield "none"
+    digits = max([4, *(len(str(each.term)) for each in summary.leaderships)])
     for each in summary.leaderships:
         life = next(life for life in summary.lives if life.name == each.node)
         if each.ended_at is None:
             ends, why = life.ended_at, endings.get(life.ending, life.ending)
         else:
             ends, why = each.ended_at, _step_down(each.ending)
-        yield f"term {each.term:<4} {each.node:<6} from {each.began_at:9.3f} s to {ends:9.3f} s: {why}"
+        yield f"term {each.term:<{digits}} {each.node:<6} from {each.began_at:9.3f} s to {ends:9.3f} s: {why}"
 
 
 def _step_down(reason: str) -> str:

@@ -67,8 +67,8 @@ function recordsOf(columns) {
   for (let i = 0; i < count; i++) time[i] = (microseconds += raw.time[i]) / 1e6;
   const cause = Int32Array.from(raw.cause, (back, i) => (back ? i - back : NONE));
   const rest = RECORD_COLUMNS.slice(1).map((name) => [name, Int32Array.from(raw[name])]);
-  const [low, high] = [raw.low, raw.high].map((indexes) => Float64Array.from(indexes)); // log indexes exceed 32 bits
-  return { ...Object.fromEntries(rest), count, time, cause, low, high };
+  const [term, low, high] = [raw.term, raw.low, raw.high].map((each) => Float64Array.from(each)); // these exceed 32 bits
+  return { ...Object.fromEntries(rest), count, time, cause, term, low, high };
 }
 
 /** Return the start offset of each line of `text`, followed by the offset just after the last line. */

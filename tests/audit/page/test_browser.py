@@ -155,6 +155,16 @@ def test_html_report_search_finds_an_index_of_a_restored_cluster(chrome: Browser
     assert "entry.committed" in shown.text("#panel-found")
 
 
+def test_html_report_search_finds_the_term_of_a_node_that_has_restarted_often(chrome: Browser, tmp_path: Path) -> None:
+    recorder, term = Recorder(), 12_345_678_901
+    recorder.opened("0001")
+    recorder.event("0001", "term.advanced", term=term, previous=term - 5000)
+    write_page(tmp_path / "run.html", recorder.records, title="Many restarts", summary="")
+    shown = opened(chrome, tmp_path / "run.html")
+    shown.search("term", str(term))
+    assert "term.advanced" in shown.text("#panel-found")
+
+
 def test_html_report_search_without_a_match_finds_nothing(small: Shown) -> None:
     small.search("text", "no such thing")
     assert small.describe("found.list") == []

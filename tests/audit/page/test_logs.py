@@ -76,6 +76,15 @@ def test_html_report_shows_the_raft_logs_as_of_the_end_of_the_visible_time_range
 
 
 @pytest.mark.processes
+def test_html_report_shows_a_long_term_in_a_raft_log_by_its_last_digits(chrome, tmp_path):
+    recorder = Recorder()
+    recorder.opened("0001")
+    append(recorder, "0001", 0, 999, 22690, 22691)
+    write_page(tmp_path / "run.html", recorder.records, title="", summary="")
+    assert log_of(opened(chrome, tmp_path / "run.html"), "0001") == "999? …90? …91?"
+
+
+@pytest.mark.processes
 def test_html_report_stepping_zooms_to_a_short_election_and_updates_the_raft_logs(page):
     page.show(5, 15)
     page.press_button("#step-all")

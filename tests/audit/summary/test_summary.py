@@ -248,6 +248,18 @@ def test_audit_summary_lanes_show_each_replicas_role_over_time(summary: Summary)
     assert axis.endswith("5.0 s")
 
 
+def test_audit_summary_shows_a_long_term_whole_or_not_at_all(tmp_path: Path) -> None:
+    first, second, third = replicas()
+    for at, term in (1, 7), (2, 22690), (2.2, 104711), (4.9, 170003):
+        first.says(at, "role.changed", role="leader", previous="candidate", term=term, reason="elected")
+        first.says(at + 0.1, "role.changed", role="follower", previous="leader", term=term, reason="no majority")
+    summary = written(tmp_path, first, second, third)
+    assert re.findall(r"\d+", next(iter(lanes_of(summary, 56)))) == ["0001", "7", "104711"]
+    text = text_of(summary, width=100, painter=Painter(coloured=False))
+    rows = re.findall(r"term \d+ +0001 ", text)
+    assert (len(rows), {len(row) for row in rows}) == (4, {len("term 170003 0001 ")})
+
+
 def test_audit_summary_chart_and_legend_fit_the_requested_width(summary: Summary) -> None:
     for width in (40, 56, 200):
         lines = list(lanes_of(summary, width))
