@@ -101,7 +101,8 @@ def test_metrics_show_a_killed_leader_its_successor_and_its_unknown_lag(nodes) -
     assert http_get(metrics_of(alone), "/readyz")[0] == 503
     assert http_get(metrics_of(alone), "/livez")[0] == 200, "a restart would not help, so the node stays live"
     with alone.endpoint.connect() as client:
-        assert client.info("raft")["missing"].startswith("no quorum (2 of 3 voters needed)")
+        missing = until(lambda: client.info("raft")["missing"], "the node still counts on a quorum")
+    assert missing.startswith("no quorum (2 of 3 voters needed)")
     for node in (leader, new):
         node.start()
     for node in nodes.all:
