@@ -82,7 +82,7 @@ def describe_diverged(replica: Path) -> str:
     """Return the operator's instructions for a directory with committed writes that the leader lacks."""
     return (
         f"Node {replica.name} does not run, because {replica.parent} has committed writes that the cluster has lost. "
-        "Other nodes were probably started from older copies of their directories. Keep this directory. To get the "
+        "Some nodes were probably started from older copies of their directories. Keep this directory. To get the "
         f"writes back, run 'typed-raft restore --from {quoted(replica.parent)} --incomplete NEW_DIR', start NEW_DIR at "
         "another address, and copy its keys to the cluster with 'typed-raft export' and 'typed-raft import'. Then "
         "replace this node, with a new directory."
