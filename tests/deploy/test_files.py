@@ -110,6 +110,14 @@ def test_client_unit_stops_before_the_node_and_has_all_of_its_sandbox(name) -> N
     assert set(node[node.index(("NoNewPrivileges", "yes")) :]) <= set(unit(name))
 
 
+@pytest.mark.parametrize("name", ["typed-raft.service", "typed-raft-archive.service"])
+def test_unit_with_a_disk_can_keep_its_files_outside_the_folders_of_the_system(name) -> None:
+    """With `PrivateTmp=`, a write to /var/tmp succeeds, and systemd deletes it when the unit stops."""
+    settings = dict(unit(name))
+    assert settings["ProtectSystem"] == "full"
+    assert settings.keys().isdisjoint({"PrivateTmp", "ProtectHome", "DynamicUser", "TemporaryFileSystem"})
+
+
 def test_node_and_archiver_accept_the_options_of_their_units() -> None:
     node, archiver = (dict(unit(each))["ExecStart"] for each in ("typed-raft.service", "typed-raft-archive.service"))
     parsed, _ = parse_settings(start_options.parser(), shlex.split(node.replace("/etc/typed-raft", str(DEPLOY)))[2:])
