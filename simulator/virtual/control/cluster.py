@@ -26,10 +26,11 @@ from simulator.virtual.control.removals import Removals
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
+from util.exit_codes import MUST_NOT_RUN
 
 _POLL_S: Final = 0.1
 _REMOVED: Final = Exit(code=0, last_words="it was removed")
-_QUARANTINED: Final = Exit(code=2, last_words="it is quarantined")
+_QUARANTINED: Final = Exit(code=MUST_NOT_RUN, last_words="it is quarantined")
 
 SETTLES_S: Final = 30.0
 """Maximum seconds from the last fault until all is in order. A preferred leader that has failed may wait longer."""

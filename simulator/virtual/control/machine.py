@@ -24,6 +24,7 @@ from simulator.virtual.control.peers import VirtualPeers
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 from storage.files.markers import Markers
+from util.exit_codes import MUST_NOT_RUN
 
 _AMPLE: Final = Usage(disk_free_bytes=10**12, disk_total_bytes=10**12)
 _EXHAUSTED: Final = Usage(disk_free_bytes=0, disk_total_bytes=10**12)
@@ -196,7 +197,7 @@ class ControlledNode(VirtualHost):
         def write() -> None:
             self.files.markers = markers
             if markers.is_outvoted:
-                self.stop(Exit(code=2, last_words="its data differs from that of the majority"))
+                self.stop(Exit(code=MUST_NOT_RUN, last_words="its data differs from that of the majority"))
 
         self.node.later(_WRITE_S, write)
 

@@ -12,13 +12,14 @@ from storage.files.markers import Markers, read_markers, refusal_of
 from tests.released.archives import unpack
 from tests.server.control.whole_nodes import WholeNodes
 from tests.server.member_health import member
+from util.exit_codes import MUST_NOT_RUN
 
 FIRST, SECOND, THIRD = "0000", "0001", "0002"
 
 
 def diverge(nodes) -> None:
     nodes[THIRD].files.is_diverged = True
-    nodes[THIRD].stop(Exit(code=2, last_words="it has diverged"))
+    nodes[THIRD].stop(Exit(code=MUST_NOT_RUN, last_words="it has diverged"))
 
 
 def problems(run: WholeNodes, begin: float, end: float, node: str | None = None) -> set:
