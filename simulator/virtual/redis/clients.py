@@ -219,8 +219,11 @@ class RedisClients:
         def executed_by(at: float) -> float:
             return self._stable_leader.executed_by(at)
 
+        def fastest() -> float:
+            return 1 + self._world.settings.clock_error_percent / 100
+
         order = ProgramOrder(client, self._done_at, report)
-        return Transcript(client, order, self._note, report, was_steady, self._known_scripts, executed_by)
+        return Transcript(client, order, self._note, report, was_steady, self._known_scripts, executed_by, fastest)
 
     def _note(self, request: Request) -> None:
         self.history.append(request)

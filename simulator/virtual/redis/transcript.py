@@ -29,7 +29,7 @@ UNKNOWN: Final = "UNKNOWN"
 _LOOKS: Final = frozenset({"GET", "HGET", "SMEMBERS"})
 """The commands with which clients read keys that they WATCH."""
 _SURELY_WAITED: Final = 0.8
-"""Minimum fraction of its timeout that a blocking command really waits, given the maximum clock error."""
+"""The fraction of its timeout for which a blocking command must wait, unless a fast clock ends the wait sooner."""
 _TRUE: Final = ("WRONGTYPE ", "ERR no such key", "ERR changes up to ", "NOGROUP ", "BUSYGROUP ", "ERR The XGROUP ")
 """Prefixes of error replies that depend on the stored data, and so go to the checker like any other result."""
 _OK: Final = b"OK"
@@ -59,12 +59,15 @@ class Transcript:
         was_steady: Callable[[float], bool],
         known: dict[str, float],
         executed_by: Callable[[float], float] = lambda _: math.inf,
+        fastest_clock: Callable[[], float] = lambda: 1.0,
     ) -> None:
         """Create a transcript; `was_steady(t)` is true if one leader has been reachable from all nodes since `t`.
 
         `known` maps each script's source to the time since which it must be cached; all clients share it.
         `executed_by(t)` is the time by which the leader must have executed a command that was sent at `t`.
+        `fastest_clock()` is the highest rate at which a node's clock may run.
         """
+        self._fastest_clock: Final = fastest_clock
         self.executed_by = executed_by
         self.has_moved_since: Callable[[float], bool] = lambda _: False
         """True if a resumable connection has left a node since that time, so that it has lost its watched keys."""
@@ -124,7 +127,7 @@ class Transcript:
             if name in _LOOKS and sent.command[1] in self._watched:
                 self._watched[sent.command[1]] = sent.command, answer
             self._order.answered(sent.command, answer, sent.at, (each.command for each in self._open))
-            self._add(sent.command, plain(answer), _asked_at(sent, answer, at), at)
+            self._add(sent.command, plain(answer), _asked_at(sent, answer, at, self._fastest_clock()), at)
 
     def broken(self) -> None:
         """Record all pending commands as having an unknown outcome, because the connection broke."""
@@ -139,7 +142,7 @@ class Transcript:
         key, name = sent.command[-2], f"{self._client}@{sent.at}"
         first_id = next((id_ for id_, _ in entries_in(answer)), None)
         self._add((MARK, key, name), first_id, sent.at, min(at, self.executed_by(sent.at)))
-        self._add((READ_MARKED, key, name), answer, _asked_at(sent, answer, at), at)
+        self._add((READ_MARKED, key, name), answer, _asked_at(sent, answer, at, self._fastest_clock()), at)
 
     def _expected(self, sent: Sent, answer: object) -> None:
         """Check the reply to a command that affects only connection state, and so has exactly one correct reply."""
@@ -284,12 +287,14 @@ _EXPECTED: Final[dict[str, object]] = {
 """The fixed replies to commands that do not touch data; ECHO must return its argument."""
 
 
-def _asked_at(sent: Sent, answer: object, at: float) -> float:
+def _asked_at(sent: Sent, answer: object, at: float, fastest_clock: float) -> float:
     """Return the invocation time for the history; for a blocking command that timed out, near the end of its wait.
 
     The checker thus requires that no element was available then, which detects lost wake-ups.
     """
-    return min(sent.at + _SURELY_WAITED * waits_s(sent.command), at) if answer is None else sent.at
+    if answer is not None:
+        return sent.at
+    return min(sent.at + min(_SURELY_WAITED, 1 / fastest_clock) * waits_s(sent.command), at)
 
 
 def _told(client: str, sent: Sent, answer: object) -> str:

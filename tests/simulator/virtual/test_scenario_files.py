@@ -15,6 +15,7 @@ from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
 NOT_CHECKED = {
     "command-outlasts-the-watchdogs-limit": ("settles, and stays quiet",),  # the former leader is busy until the end
+    "fast-clock-ends-a-blocking-command-early": ("settles, and stays quiet",),  # a fault lasts until the end
 }
 """The checks that a scenario rules out."""
 OF_OLD_CLUSTERS = [file for file in FOLDER.glob("*.json") if (redis := load(file).config.redis) and redis.old_cluster]
