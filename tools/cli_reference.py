@@ -31,15 +31,17 @@ This page is generated from the commands' parsers, and has the same content as `
 
 - An option without a stated default is unset or off.
 - `start`, `proxy` and `archive` also read their options from [a file and from variables](settings.md#configuration).
-- Give a duration its unit: `ms`, `s`, `m`, `h` or `d`. A bare number means milliseconds for `start` and `proxy`, and
-  seconds for `--certificate-lifetime` and the other commands. `archive` refuses it.
+- Give a duration its unit: `ms`, `s`, `m`, `h` or `d`. For `start` and `proxy`, a number without a unit means
+  milliseconds, except that `--certificate-lifetime` takes it as seconds. `archive` requires a unit. For the other
+  commands, such a number means seconds.
 - Every command exits with 0 on success, and with 2 if its arguments are invalid.
 - Unless its section says otherwise, a command that is [interrupted](cluster-reference.md#signals) exits with 130 after
-  Ctrl-C. SIGTERM and SIGHUP end it by that signal, which a shell reports as 143 and 129. This also holds for every
-  command that is still starting, such as a node that waits to join.
-- An interrupted `backup` or `export` deletes its partial file, which SIGKILL leaves behind as `FILE.*.part`. After an
-  interrupted or failed `restore` or `recover`, `start` refuses the directory until you repeat that command. Only a
-  `restore` whose source does not exist or is an empty pipe leaves no mark.
+  Ctrl-C. SIGTERM and SIGHUP end it by that signal, which a shell reports as 143 and 129. A command that is still
+  starting, such as a node that waits to join, always ends in these ways, whatever its section says.
+- An interrupted `backup` or `export` deletes its partial file. After SIGKILL, that file remains as `FILE.*.part`.
+- After an interrupted or failed `restore` or `recover`, `start` refuses the directory until you repeat that command.
+  The exception is a `restore` that finds no source, as with a missing file or an empty pipe. It leaves the directory as
+  it was, so a script can restore a backup if there is one, and start the node in either case.
 - If a command's output pipe is closed, the command exits with 141, but a node keeps running.
 
 | Command | Purpose |

@@ -58,7 +58,7 @@ _FOR_BACKUPS = (
     Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
     Subcommand("archive", "typed_raft.cli.archive", "main", "back up continuously, for point-in-time recovery"),
     Subcommand("archivers", "typed_raft.cli.archivers", "main", "list the known archivers, or forget a retired one"),
-    Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list an archive's restorable times, and its flushes"),
+    Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list the times to which an archive can be restored"),
     Subcommand("verify", "typed_raft.cli.catalog", "verify", "check an archive or a backup without restoring it"),
     Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup or an archive"),
     Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from Redis, a file or a backup; undo a mistake"),

@@ -12,9 +12,12 @@ from storage.errors import StorageError
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\
-Check the integrity of a data directory (DIR of 'start', or RAFT_DATA; not a trail). It verifies every record's
-checksum, the database pages and the write-ahead log, and that the log has no gaps or decreasing terms, the snapshot is
-up to date and matches the log, no acknowledged data is missing, and a directory named after a replica belongs to it.
+Check the integrity of a data directory (DIR of 'start', or RAFT_DATA; not a trail). The command verifies that:
+  - every record's checksum, the database pages and the write-ahead log are intact
+  - the log has no gaps or decreasing terms
+  - the snapshot is up to date and matches the log
+  - no acknowledged data is missing
+  - a directory that is named after a replica holds the data of that replica
 The check is read-only and is safe while the replica is running.
 {document("storage.md")} describes the directory.
 

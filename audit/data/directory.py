@@ -51,7 +51,12 @@ class StoredState:
 
 def add_data_directory(parser: argparse.ArgumentParser) -> None:
     """Add the DATA_DIR argument to a command."""
-    parser.add_argument("directory", metavar="DATA_DIR", type=Path, help="one replica's directory, or its parent")
+    parser.add_argument(
+        "directory",
+        metavar="DATA_DIR",
+        type=Path,
+        help="one replica's directory, or a directory that contains those of replicas",
+    )
 
 
 def replicas_of(parsed: argparse.Namespace) -> tuple[Path, ...]:

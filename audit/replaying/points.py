@@ -26,11 +26,14 @@ from audit.reading.trails import NodeTrail, Trails
 from audit.reading.whole_run import whole_run
 
 HELP: Final = (
-    "point in the run: a time of the timeline (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
-    "'end'; for a record, every replica is shown up to that record in causal order"
+    "point in the run: a time of the timeline (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42 is the "
+    "42nd message that this actor received), or 'end'. For a record or a delivery, each replica's state includes "
+    "everything that precedes it in causal order"
 )
 
-NODE_HELP: Final = "0001 is its process at the point, 0001.1 its first process, 0001.2 its second"
+NODE_HELP: Final = (
+    "if it was restarted, 0001 means its latest process at that point, 0001.1 its first, 0001.2 its second"
+)
 
 _PLACE: Final = re.compile(r"(?P<file>[^/:]+\.jsonl):(?P<line>\d{1,15})", re.ASCII)
 _DELIVERY: Final = re.compile(r"(?P<node>[^/]+)/(?P<actor>.+)/(?P<n>\d{1,15})", re.ASCII)

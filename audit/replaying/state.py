@@ -49,7 +49,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--pdb",
         action="store_true",
-        help="print no states, but stop in the handler of the delivery or record that --at names, in Python's debugger",
+        help="instead of printing states, open Python's debugger where the actor handles the delivery or record that "
+        "--at names",
     )
 
 

@@ -51,9 +51,11 @@ examples:
   typed-raft audit timeline runs/run-1 --mid M17 --places      with positions for state, diff and extract
   typed-raft audit timeline --follow --event-only              follow the newest run until Ctrl-C
 
-A kind is a record type (event, took, did), an event name (role.changed), a message class (Inbound), a network message
-type (append, put), a port (storage) or a port call (truncate). Patterns may contain * and ?. Repeat a filter option to
-match any of several values.
+A KIND is one of these:
+  - a record type: event (a named event), took (a delivery: an actor received a message) or did (an actor did I/O)
+  - an event name (role.changed), a message class (Inbound) or a network message type (append, put)
+  - an I/O interface of an actor (storage), or a call to one (truncate)
+Patterns may contain * and ?. Repeat a filter option to match any of several values.
 
 exit code: 0 on success; 1 if the trail is damaged; 2 if nothing can be read, or on a usage error. Ending --follow with
 Ctrl-C does not change the exit code."""
@@ -99,7 +101,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add(
         "--places",
         action="store_true",
-        help="prefix each line with its position (FILE:LINE) and delivery id",
+        help="prefix each line with its position (FILE:LINE) and the ID of its delivery, such as 0001/consensus/42",
     )
     add("--json", action="store_true", help="print the raw records, one JSON object per line")
     add("--follow", action="store_true", help="keep printing records as they are written")

@@ -159,7 +159,12 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--json", type=Path, metavar="OUT", help="write the full reports to this file")
     add("--jobs", type=bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="number of parallel runs (default: 1)")
-    add("--trails", type=Path, metavar="DIR", help="keep every run's trails here (default: only of runs that fail)")
+    add(
+        "--trails",
+        type=Path,
+        metavar="DIR",
+        help="keep every run's trails here (default: keep only the trails of failed runs)",
+    )
     add("--verify", action="store_true", help="replay every actor from the trails and check all invariants")
     add("--page", type=Path, metavar="OUT.html", help="write an HTML page that visualizes the run (one run only)")
     add("--list", action="store_true", help="list the built-in scenarios and exit")

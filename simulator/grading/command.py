@@ -43,8 +43,8 @@ _REPEAT_MAX: Final = 1_000
 _SUBMISSION_LIMIT_S: Final = 20 * 60
 _EPILOG: Final = f"""\
 Exit code: 0 if every rule passed, 1 if a rule failed or the program sent no hello, 2 for bad input, 3 if none failed
-but a test did not reach its situation, 129 after SIGHUP, 130 after Ctrl-C, 141 if the output pipe was closed, 143 after
-SIGTERM. With --submissions, it is 0 once every submission has a report, whatever the verdicts.
+but a test could not create its situation, 129 after SIGHUP, 130 after Ctrl-C, 141 if the output pipe was closed, 143
+after SIGTERM. With --submissions, it is 0 once every submission has a report, whatever the verdicts.
 
 {document("grading.md")} explains the tests and the reports."""
 
@@ -58,7 +58,8 @@ def main(arguments: list[str]) -> int:
 def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog=f"{command()} grade",
-        description="Test a replica, in any language, against the rules of Raft: one directed test per rule.",
+        description="Test a replica, in any language, against the rules of Raft. Each test sets up the situation for "
+        "one rule.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
@@ -97,7 +98,12 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--json", type=Path, metavar="OUT", help="write the report as JSON; - is standard output")
     add("--junit", type=Path, metavar="OUT", help="write the report as JUnit XML; - is standard output")
-    add("--trails", type=Path, metavar="DIR", help="keep every test's trails here (default: only if it does not pass)")
+    add(
+        "--trails",
+        type=Path,
+        metavar="DIR",
+        help="keep every test's trails here (default: keep only those of tests that do not pass)",
+    )
     add("--list", action="store_true", help="list the rules and exit")
     add("--plain", action="store_true", help="print plain lines instead of the live display")
     add = parser.add_argument_group("courses").add_argument
@@ -108,7 +114,13 @@ def _parser() -> argparse.ArgumentParser:
         help="run --replica in each submission of this folder or zip file, such as an export of Canvas, Moodle, "
         "Gradescope or GitHub Classroom; without --replica, each file is a program",
     )
-    add("--out", type=Path, metavar="DIR", help="write grades.csv and the reports here, or continue an earlier grading")
+    add(
+        "--out",
+        type=Path,
+        metavar="DIR",
+        help="with --submissions, write grades.csv and the reports here; give the same DIR again to continue an "
+        "interrupted grading",
+    )
     add(
         "--time-limit",
         type=_duration_s,

@@ -59,8 +59,17 @@ def main(arguments: list[str]) -> int:
     add("--browser", action="store_true", help="also show the cluster in a web browser, live and with controls")
     add("--nodes", type=int, choices=range(3, 10), default=_NODES, metavar="N", help="3 to 9 nodes (default: 5)")
     add("--seed", type=int, default=_SEED, help="the seed of timeouts and delays in virtual time (default: 1)")
-    add("--profile", choices=PROFILES, help="Figure 2's rules, as in the lessons, or extended ones (the default)")
-    add("--replica", metavar="PROGRAM", help="run this program as real processes, not node.py in virtual time")
+    add(
+        "--profile",
+        choices=PROFILES,
+        help="paper: the rules of Figure 2 of the Raft paper, as in the lessons; extended (the default): with "
+        "additions such as pre-vote and check-quorum",
+    )
+    add(
+        "--replica",
+        metavar="PROGRAM",
+        help="run each node as a real process of this program (default: the built-in replica, in virtual time)",
+    )
     add("--trails", type=Path, default=Path("runs"), metavar="DIR", help="where to leave the trail (default: runs)")
     options = parser.parse_args(arguments)
     if not 0 <= options.seed < 2**63:

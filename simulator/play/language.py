@@ -41,7 +41,7 @@ COMMANDS: Final = {
         "TYPE [FIELD=TEXT...] [NODE] [&]",
         1,
         _ANY,
-        "send any request to a --replica, or one of your machine",
+        "send any request to your --replica or your state machine",
         "With RAFT_MACHINE, TYPE is the name of a command or a query, as in `send Acquire lock=door owner=ann`. "
         "TEXT is read by the field's type: as a number, the text of bytes, the name of an enum's member, or the JSON "
         "of a list or a dataclass. FIELD:=JSON is sent as it is, so bytes are Base64 there. Without a machine, TEXT is "

@@ -31,12 +31,11 @@ from util.wording import reason_of
 INTERVAL_S_MAX: Final = 3600
 
 EPILOG: Final = f"""\
-The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d;
-m is minutes.
+The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d; m is minutes.
 {S3_HELP}
 
-Every option can also be a key in the --config file (keep = "30d") or a variable (TYPED_RAFT_KEEP=30d); the arguments
-are `address` and `archive`. Flags override variables, which override the file.
+Every option can also be a key in the --config file (keep = "30d") or a variable (TYPED_RAFT_KEEP=30d); the key for
+HOST:PORT is `address`, and the key for DIR is `archive`. Flags override variables, which override the file.
 
 On SIGTERM or Ctrl-C, the archiver first stores the writes that were acknowledged until then.
 'typed-raft catalog' lists what the archive can restore, and 'typed-raft verify' checks its files.
@@ -109,8 +108,8 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
         metavar="TIME",
         type=_duration,
         default="1s",
-        help="interval at which new writes are stored, at most 1h; a longer one needs fewer requests, but that much "
-        "can be lost with the cluster (default: 1s)",
+        help="interval at which new writes are stored, at most 1h. A longer interval needs fewer requests to the "
+        "storage, but if you lose the cluster, you can lose the writes of that interval (default: 1s)",
     )
     add_access(parser)
     parser.add_argument("--config", metavar="FILE", help="TOML file with options")

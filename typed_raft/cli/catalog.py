@@ -68,8 +68,8 @@ def catalog(arguments: list[str]) -> int:
     """Run `catalog`. Exit code 0; 1 if a file is missing or has a damaged header; 2 if there is no archive."""
     parser = ArgumentParser(
         prog="typed-raft catalog",
-        description="List the times and log entries to which an archive can be restored, and its flushes: FLUSHALL, "
-        "FLUSHDB and SWAPDB.",
+        description="List the times and log entries to which an archive can be restored. Also list when FLUSHALL, "
+        "FLUSHDB and SWAPDB were run.",
         epilog=f"Only the files' headers are read; 'typed-raft verify' reads everything. {S3_HELP} "
         "Exit code: 1 if a file is damaged or missing, 2 if there is nothing to read.",
     )
@@ -168,8 +168,9 @@ def verify(arguments: list[str]) -> int:
     """Run `verify`. Exit code 0 if all is intact, 1 if something is damaged or missing, 2 if nothing can be read."""
     parser = ArgumentParser(
         prog="typed-raft verify",
-        description="Read a backup or all files of an archive, and check their checksums, that none is missing or "
-        "from another archive, and that the times are in order. Nothing is changed, and the archiver may be running.",
+        description="Read a backup or all files of an archive, and verify the checksums. For an archive, also check "
+        "that no file is missing or belongs to another archive, and that the times are in order. Nothing is changed, "
+        "and the archiver may be running.",
         epilog="Exit code: 0 if all is intact, 1 if something is damaged, missing or in cold storage, 2 if PATH "
         "cannot be read. " + S3_HELP,
     )

@@ -52,8 +52,8 @@ def add_access(parser: argparse.ArgumentParser) -> None:
         "--tls",
         metavar="FILE",
         type=Path,
-        help="connect with TLS, trusting this CA certificate (authority.pem); or a node's TLS directory, whose file "
-        "'password' is then the default for --password-file",
+        help="connect with TLS, and trust this CA certificate (authority.pem), or the one in this TLS directory of a "
+        "node (a file 'password' there is then the default for --password-file)",
     )
     parser.add_argument("--user", metavar="NAME", default="default", help="user to log in as (default: 'default')")
     parser.add_argument(

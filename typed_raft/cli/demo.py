@@ -137,8 +137,8 @@ def main(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog="typed-raft demo",
         description="Run a local three-node cluster under load, kill the leader, and verify that no write is lost.",
-        epilog="Exit code: 0 also for Ctrl-C once the demo is over; 1 if data was lost, a node failed, or a step took "
-        "over 120 s.",
+        epilog="Exit code: 0 on success, also if you end the finished demo with Ctrl-C; 1 if data was lost, a node "
+        "failed, or a step took over 120 s.",
     )
     parser.add_argument("--once", action="store_true", help="exit after the demo instead of leaving the nodes running")
     parser.add_argument("--grow", action="store_true", help="start with one node, then add, remove and replace nodes")

@@ -128,8 +128,8 @@ def add_match(parser: argparse.ArgumentParser) -> None:
         "--match",
         metavar="PATTERN",
         type=lambda text: os.fsencode(text).decode("latin-1"),
-        help="only the keys that match, as in SCAN, in all databases, and no libraries; a replicated object is "
-        "selected whole if its name or one of its keys matches",
+        help="copy only the keys that match this pattern (as in SCAN), from any database, and no function libraries. "
+        "If the name or any key of a replicated object matches, the whole object is copied",
     )
 
 
@@ -152,9 +152,10 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--format",
         choices=("rdb", *_VERSIONS, "jsonl"),
-        help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
-        "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb, unless newer servers would "
-        "misread that)",
+        help="rdb: an RDB file for the oldest Redis that can hold the data; redis-8.8 or valkey-9.1: an RDB file for "
+        "that server and later ones; jsonl: JSON Lines, for people and scripts (default: jsonl if FILE ends in .jsonl "
+        "or .ndjson, otherwise rdb). If those newer servers would misread a stream in the default RDB file, the "
+        "export fails and asks you to choose",
     )
     add_match(parser)
     add_until(parser)

@@ -19,7 +19,8 @@ def add_metrics_hosts(parser: argparse.ArgumentParser) -> None:
         metavar="A,B",
         type=_host_names,
         default=(),
-        help="host names by which --metrics may be addressed without a login, besides IP addresses and localhost",
+        help="host names to allow in URLs of the --metrics server; a request without a login may otherwise use only "
+        "an IP address or localhost",
     )
 
 

@@ -145,13 +145,15 @@ def _rehearse(parsed: argparse.Namespace) -> tuple[Rehearsal, str]:
 def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft rehearse",
-        description="Try a deployment of changed classes: read every stored value and pending timer of the replicated "
-        "objects as the new code would, and try to replace each value. Print a plan of the values that will be "
-        "converted, dropped or filled with a default, and list what would be refused. Nothing is written, and clients "
-        "are served meanwhile. The data is read like a backup, and sorted in a temporary file under $TMPDIR.",
-        epilog=f"Migrations and hooks run in this process, but no method does. {S3_HELP} Exit code: 1 if something "
-        "would be refused, if the new code lacks a stored class, or if a Convert would skip records that lack its "
-        "field; 2 if the check failed or found no objects. The plan does not affect the exit code.",
+        description="Try changed classes before you deploy them. The command reads every stored value and pending "
+        "timer of the replicated objects as the new code would, and checks that the new code could overwrite each "
+        "value. It prints a plan of the values that will be converted, dropped or filled with a default, and lists "
+        "what the new code would refuse. Nothing is written, and clients are served meanwhile. The data is read like "
+        "a backup, and sorted in a temporary file under $TMPDIR.",
+        epilog="The command runs your migrations, validators and __post_init__ methods in its own process, but calls "
+        f"no method of a replicated object. {S3_HELP} Exit code: 1 if the new code would refuse something or lacks a "
+        "stored class, or if a Convert migration has no former_default and some records lack the field that it "
+        "converts; 2 if the check failed or found no objects. The plan does not affect the exit code.",
     )
     parser.add_argument(
         "address",
@@ -162,7 +164,9 @@ def _parser() -> argparse.ArgumentParser:
         "--objects", metavar="MODULE,...", required=True, help="the new code, as for 'typed-raft start --objects'"
     )
     parser.add_argument(
-        "--examples", action="store_true", help="show each example's value before and after, with secrets masked"
+        "--examples",
+        action="store_true",
+        help="under each line of the plan, show one value before and after the change, with secrets masked",
     )
     add_access(parser)
     return parser

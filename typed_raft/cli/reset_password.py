@@ -20,9 +20,9 @@ def main(arguments: list[str]) -> int:
     """Run `reset-password`. Exit code 0 when done, 1 after a timeout, 2 if the directory or the file is unusable."""
     parser = ArgumentParser(
         prog="typed-raft reset-password",
-        description="Replace all passwords of the user 'default' on all nodes, enable it, and give it all permissions. "
-        "It needs no login: run it beside any running node, as that node's user or as root. The data and the other "
-        "users stay.",
+        description="Replace all passwords of the user 'default' on all nodes, enable that user, and give it all "
+        "permissions. The data and the other users stay. The command needs no login. Run it on the machine of any "
+        "running node, as root or as the system user that runs the node.",
         epilog="Exit code: 1 if the change is not confirmed within 30 s, 2 if DIR or FILE is unusable.",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="data directory of a running node")

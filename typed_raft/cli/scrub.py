@@ -40,9 +40,10 @@ def main(arguments: list[str]) -> int:
     """Run `scrub`, and return the exit code."""
     parser = ArgumentParser(
         prog="typed-raft scrub",
-        description="Make one node after another verify its files, and all compare their data, as they do once a day, "
-        "and wait for the results. The checks run as fast as the clients' load allows, and their progress is shown on "
-        "standard error. Damaged files are repaired, and a node with different data stops if a majority agrees.",
+        description="Run the daily integrity checks now, and wait for the results. The nodes verify their files, one "
+        "node after another, and compare their data with each other. The checks run as fast as the clients' load "
+        "allows, and their progress is shown on standard error. Damaged files are repaired. A node stops if its data "
+        "differs from data on which a majority of the nodes agrees.",
         epilog="Exit code: 0 if all checks passed, 1 if a problem was found or a node was not checked, 2 if the "
         "cluster cannot be queried.",
     )

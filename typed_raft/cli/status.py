@@ -84,9 +84,9 @@ def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft status",
         description="Show the leader, each node's progress, and whether the cluster is available.",
-        epilog="Exit code: 0 if the cluster is available through this node, 1 if it is not or if a member has stopped "
-        "with writes that the cluster has lost, 2 if the node cannot be queried. "
-        "With --wait, 0 means that the wait is over, and 1 that it timed out.",
+        epilog="Exit code: 0 if the cluster is available through this node; 1 if it is not, or if a member has "
+        "stopped because it has committed writes that the rest of the cluster has lost; 2 if the node cannot be "
+        "queried. With --wait, 0 means that its conditions are met, and 1 that it timed out.",
     )
     add_addresses(parser, "one or more nodes of the cluster, or a proxy")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
@@ -94,15 +94,16 @@ def _parser() -> argparse.ArgumentParser:
     mode.add_argument(
         "--watch",
         action="store_true",
-        help="show the health, the members and the traffic until Ctrl-C, through any node that replies; with --json, "
-        "print the health once a second",
+        help="keep showing the health, the members and the traffic until Ctrl-C, and switch to another node if the "
+        "queried one fails; with --json, print the health once a second",
     )
     mode.add_argument(
         "--wait",
         action="store_true",
-        help="first wait until a node may be stopped: every voter replies and is healthy, no broken link lowers the "
-        "failure tolerance, no data is known to differ or to be lost, and no membership change is pending; "
-        "to wait for a new node, give only its address",
+        help="wait until the cluster is stable, and then print the status; use it before you stop a node. Stable "
+        "means that every voter replies and is healthy, no broken link lowers the failure tolerance, no data is known "
+        "to differ or to be lost, and no membership change is pending. To wait for a new node, give only that node's "
+        "address",
     )
     parser.add_argument("--timeout", metavar="TIME", type=_timeout, help="the limit for --wait (default: 10m)")
     add_access(parser)

@@ -90,9 +90,10 @@ def _parser() -> argparse.ArgumentParser:
         prog="typed-raft watch",
         description="Print the changes to the keys that start with PREFIX, in log order. Concurrent writes can share "
         "a log entry, and only the last state of each key in that entry is printed.",
-        epilog="Each line begins with the index of its log entry, which may have several lines. A byte that is not "
-        'valid UTF-8 is shown as \\xNN; with --json, its whole string is {"base64":"..."}. Exit code: 1 when the '
-        "position is no longer kept or belongs to another cluster, 2 when the node cannot be queried.",
+        epilog="Each line begins with the index of its log entry, so several lines can have the same index. A byte "
+        "that is not valid UTF-8 is shown as \\xNN. With --json, a key or value that contains such a byte is shown as "
+        '{"base64":"..."}. Exit code: 1 when the position is no longer kept or belongs to another cluster, 2 when the '
+        "node cannot be queried.",
     )
     add_addresses(parser)
     parser.add_argument("prefix", metavar="PREFIX", nargs="?", default="", help="key prefix (default: all keys)")
@@ -101,7 +102,7 @@ def _parser() -> argparse.ArgumentParser:
         "--since",
         metavar="POSITION",
         type=_position,
-        help="resume at a cursor from --checkpoints, or start at 0 (default: now)",
+        help="a cursor that --checkpoints has printed, to resume there; or 0 for the start of the log (default: now)",
     )
     start.add_argument(
         "--initial", action="store_true", help="first print the current state, and a checkpoint when it is complete"

@@ -44,21 +44,25 @@ class Added(NamedTuple):
 
 
 ADDED: Final[Mapping[str, Added]] = {
-    "removals": Added(0.01, removals, "removals of correct nodes while data differs"),
+    "removals": Added(0.01, removals, "removal of a node with correct data, while another node's data differs"),
     "small_disks": Added(0.01, small_disks, "stalled snapshot transfers on small disks"),
     "object_timers": Added(0.01, object_timers, "timers of replicated objects, and calls between them"),
     "timed_out_clients": Added(0.01, timed_out_clients, "long scripts, and clients that time out during them"),
-    "inline_collections": Added(0.01, inline_collections, "small sets, sorted sets and lists that change their form"),
-    "hard_names": Added(0.01, hard_names, "names with any bytes, and the commands of the gateway"),
+    "inline_collections": Added(
+        0.01, inline_collections, "small sets, sorted sets and lists that change their encoding"
+    ),
+    "hard_names": Added(0.01, hard_names, "names with any bytes, and commands that a node answers itself"),
     "bursts": Added(0.01, bursts, "requests of one batch that read the time and draw random numbers"),
     "lost_reports": Added(0.005, lost_reports, "fast failover while the followers' messages are lost"),
     "presence": Added(0.01, presence, "ephemeral keys and counts of subscribers, through outages"),
     "resumed_leaders": Added(0.002, resumed_leaders, "a paused leader that resumes without a majority"),
-    "needed_outvoted": Added(0.002, needed_outvoted, "an outvoted node that the majority needs"),
+    "needed_outvoted": Added(0.002, needed_outvoted, "a node with wrong data that is needed for a majority"),
     "older_copies": Added(0.01, older_copies, "a start from older copies of all disks but one"),
-    "lone_verdicts": Added(0.002, lone_verdicts, "a lagging node that alone knows that the leader is outvoted"),
-    "watched_members": Added(0.002, watched_members, "transactions that watch hashes whose fields are records"),
-    "without_sessions": Added(0.002, without_sessions, "resumable clients whose cluster is too old for sessions"),
+    "lone_verdicts": Added(0.002, lone_verdicts, "a lagging node that alone knows that the leader's data is wrong"),
+    "watched_members": Added(0.002, watched_members, "WATCH on hashes whose fields are stored separately"),
+    "without_sessions": Added(
+        0.002, without_sessions, "clients that reconnect to a cluster whose data version has no sessions"
+    ),
     "nested_frames": Added(0.001, nested_frames, "frames whose JSON overflows the decoder's stack"),
     "libraries": Added(0.005, libraries, "functions that keep variables, through aborts, reloads and failovers"),
 }

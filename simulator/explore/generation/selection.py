@@ -8,7 +8,7 @@ from simulator.explore.generation.added import ADDED
 from simulator.explore.generation.generator import generate_scenario, situation
 
 SUMMARIES: Final[Mapping[str, str]] = {
-    "control": "all scenarios with control actors",
+    "control": "all scenarios that also run a server's control actors, such as health checks",
     "ordinary": "get/put clients under random faults",
     "redis": "Redis clients under random faults",
     "members": "membership changes",
@@ -16,7 +16,7 @@ SUMMARIES: Final[Mapping[str, str]] = {
     "feud": "leaders that take turns, and reach only a minority",
     "laggards": "faults during snapshot transfers",
     "naps": "reads from a leader that was paused and replaced",
-    "strangers": "disks that are lost before all peers know them",
+    "strangers": "nodes that lose their disks before all peers have registered the disk IDs",
     "unheard": "writes that a leader cannot replicate",
     "usurpers": "elections right after a lease ends",
     "interrupted_transfer": "a restart of the receiver of a snapshot",
@@ -49,8 +49,8 @@ SUMMARIES: Final[Mapping[str, str]] = {
     "lossy_replies": "lost replies of a stable leader",
     "lost_requests": "lost replies, and then lost requests",
     "late_requests": "requests that reach a leader in a later term",
-    "replies_lost_with_leader": "outcomes that only the log reveals",
-    "hidden_writes": "outcomes that a snapshot hides",
+    "replies_lost_with_leader": "lost replies, so that a forwarding node learns outcomes only from the log",
+    "hidden_writes": "forwarded writes that the forwarding node sees only inside a snapshot",
     "overwritten_batches": "batches that the next leader overwrites",
     "health": "verdicts on health and readiness",
     "different_data": "nodes with wrong data",

@@ -119,7 +119,10 @@ def _parser() -> argparse.ArgumentParser:
     add = parser.add_argument
     add("scenario", metavar="SEED_OR_FILE", help="a seed of 'explore', a configuration file, or a built-in scenario")
     add(
-        "--seed", type=integer_in(0, _SEED_MAX), metavar="N", help="the seed with which a file fails (default: its own)"
+        "--seed",
+        type=integer_in(0, _SEED_MAX),
+        metavar="N",
+        help="the seed with which the file or built-in scenario fails (default: the seed in that scenario)",
     )
     add("--amnesia", action="store_true", help="the seed was found by 'explore --amnesia'")
     add("--out", type=Path, metavar="FILE", help="where to write the small scenario (default: shrunk-SEED.json)")
