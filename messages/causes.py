@@ -20,8 +20,8 @@ class Cause(StrEnum):
     DISK_STALLED = "disk_stalled"
     """The leader stepped down because it could not write to its disk."""
     PAUSE = "pause"
-    """The leader did not run for an election timeout. Only it knows this, and reports for how long once it runs again.
-    Give it more CPU, or raise `--election-timeout`.
+    """The leader's process was paused or overloaded for an election timeout. The other nodes cannot see that, so the
+    old leader reports it once it runs again. Give it more CPU, or raise `--election-timeout`.
     """
     OPERATOR = "operator"
     """The leader handed over for `typed-raft transfer`."""

@@ -49,7 +49,8 @@ These conditions are problems too. The [runbook](runbook.md) has the remedies.
 ## JSON output
 
 `status --json` prints a [`ClusterStatus`](#clusterstatus), and `members --json` a [`MemberList`](#memberlist).
-`INFO health` returns a [`ClusterHealth`](#clusterhealth). A number that is unknown is `null`.
+`INFO health` returns a [`ClusterHealth`](#clusterhealth). A number that is unknown is `null`. The ending of a key
+gives its unit: `_s` for seconds, `_ms` for milliseconds, and `_bytes`.
 
 {objects}
 
@@ -67,7 +68,8 @@ The names begin with `typed_raft_`. Nodes and the proxy also have `build_info`, 
 
 ## Log events
 
-The messages are examples, with `…` for their variable parts. A line has only the fields that apply to it.
+The messages are examples, with `…` for their variable parts. Where the message varies too much for an example, a
+sentence in italics says what has happened. A line has only the fields that apply to it.
 
 {events}
 """
@@ -79,6 +81,60 @@ _PROCESSES: Final = {
     "Events of a node": ("",),
 }
 """The beginnings of the paths that log each group of events. The first match counts."""
+
+_DESCRIPTIONS: Final = {
+    "archive.cold": "A file of the archive cannot be read, because it is in cold storage.",
+    "archive.damaged": "A file of the archive is damaged.",
+    "archive.failed": "The archiver exits because of an error.",
+    "archive.node_failed": "The archiver cannot read from a node, and will try again.",
+    "archive.notice": "The archiver's environment has a `TYPED_RAFT_*` variable that it does not know.",
+    "archive.write_failed": "A write to the archive has failed, and is retried every second.",
+    "backup.problem": "The process that reads the snapshot for a backup has printed an error.",
+    "bootstrap.waiting": "The node waits for the other nodes of `--cluster` to form the cluster.",
+    "client.failed": "The proxy has refused a client's requests, or has disconnected the client.",
+    "client.internal_error": "The node could not reply to a client because of a bug.",
+    "client.pop_lost": "A client left before the reply to its pop, and the element may be lost.",
+    "client.pop_stranded": (
+        "A client left before the reply to its pop. The element is in the destination list, or pending in its "
+        "consumer group."
+    ),
+    "client.pop_undone": "A client left before the reply to its pop, and the proxy has put the element back.",
+    "cluster.replaced": "The proxy has switched to a cluster that `restore` or `recover` made from the previous one.",
+    "data.differs": "The node's data differs from that of the majority, so the node is quarantined.",
+    "election.event": "An election or a leadership transfer had an outcome that this release does not know.",
+    "election.failed": "The node `member` did not win an election.",
+    "election.withdrawn": "The node `member` withdrew from an election.",
+    "election.won": "The node `member` won an election.",
+    "health.problem": "A [problem](#problems) has begun, or a node is no longer `healthy`.",
+    "health.resolved": "A problem has ended.",
+    "join.waiting": "The node cannot join the cluster yet.",
+    "leader.stepped_down": "The leader `member` stepped down.",
+    "node.copy": "The node exits, because its directory is a copy of another node's.",
+    "node.diverged": "The node exits, because it has committed writes that the cluster has lost.",
+    "notice": "A warning has no event of its own.",
+    "objects.aborted": "A call of a replicated object's method was aborted, and changed nothing.",
+    "objects.output": "The code of a replicated class has printed this line.",
+    "objects.read_changed": (
+        "A stored value does not fit the type argument that its class gives to its base class. Replace the value with "
+        "a command."
+    ),
+    "request.failed": "A request on a worker thread, such as an HTTP request, has failed unexpectedly.",
+    "sessions.missing": (
+        "The cluster's data version has no client sessions yet, so a write gets `UNKNOWN` if its node fails."
+    ),
+    "start.failed": "The process cannot start. A node sets `in_use` if another process has its port or its directory.",
+    "start.notice": "The process has a hint or a warning about its start, such as an unknown `TYPED_RAFT_*` variable.",
+    "stderr": "Something in the process, such as a library, has written this line to stderr.",
+    "storage.repaired": "The node has rewritten a damaged file.",
+    "trail.record": (
+        "This is a record of the audit trail, which [`RAFT_LOG`](debugging.md#print-the-records) has selected."
+    ),
+    "trail.skipped": "The disk is full, so the node runs without an audit trail.",
+    "transfer.completed": "The leader `member` has transferred its leadership.",
+    "transfer.failed": "The leader `member` could not transfer its leadership.",
+    "transfer.postponed": "The leader `member` has postponed a transfer for `--leader-priority` after failures.",
+}
+"""The meaning of each event whose message is not written out where it is logged."""
 
 _LINKS: Final = {
     "`State`": "[state](#states)",
@@ -174,7 +230,7 @@ def _events() -> Iterator[str]:
 
 def _event(places: Sequence[Site]) -> tuple[str, str, str]:
     fields = dict.fromkeys(name for each in places for name in each.fields)
-    messages = dict.fromkeys(each.message or f"See [the source](../{each.path})." for each in places)
+    messages = dict.fromkeys(each.message or f"*{_DESCRIPTIONS[each.event]}*" for each in places)
     return f"`{places[0].event}`", ", ".join(f"`{name}`" for name in fields), "<br>".join(messages)
 
 

@@ -11,10 +11,10 @@ from protocol.archiving.archiver_table import Count, KnownArchiver
 
 
 class Coverage(msgspec.Struct, frozen=True, kw_only=True):
-    """The Unix time since which an archive can restore every moment, and its archiver's `--keep` and `--interval`."""
+    """The period that an archive can restore, and the settings and state of its archiver."""
 
     since_ms: Count | None
-    """That Unix time; None if the archive cannot restore its newest state."""
+    """The Unix time from which the archive can restore every moment; None if it cannot restore its newest state."""
     keep_s: Count
     """The archiver's `--keep`."""
     interval_s: Count
@@ -22,7 +22,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     checked_ms: Count | None = None
     """The Unix time of the latest check for lost files. None before the first."""
     age_ms: Count | UnsetType = UNSET
-    """The archive's age at its archiver's report. Unset in the cluster's health."""
+    """The time by which the archive was behind when its archiver reported. The cluster's health omits this key."""
     failed_bases: Count = 0
     """The number of base backups that have failed in a row."""
 

@@ -70,7 +70,9 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     integrity: Integrity | None = None
     """The results of its scrubs and comparisons."""
     replaces: str | None = None
-    """The member that is still to be removed in favour of this one, or empty. None only in old trails."""
+    """The ID of the member that this one replaces, until that member is removed; otherwise empty. It is None only in
+    old audit trails.
+    """
     is_diverged: bool = False
     """True if it has stopped with committed writes that the cluster has lost, and has not been healthy since."""
 
@@ -102,7 +104,7 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     available: bool
     """True if the node sees a leader, and a majority that can store writes."""
     reason: str
-    """The cause if the cluster is unavailable, as a sentence fragment without commas, like `missing` in `INFO`."""
+    """The reason why the cluster is unavailable, if it is. The text is a phrase without commas."""
     voters: int
     """Number of voters."""
     healthy_voters: int
@@ -112,7 +114,9 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     summary: str
     """A sentence on the healthy voters and the failure tolerance."""
     archive_age_s: int | None = None
-    """Seconds since the latest moment that the archive furthest behind can restore; None if no archiver is known."""
+    """The age in seconds of the newest state that the archive can restore. With several archives, it is the highest
+    such age. None if no archiver is known.
+    """
     archive: Coverage | None = None
     """The period that every archive can restore; None if no archiver has reported one."""
     archives: dict[str, Coverage] = {}

@@ -27,15 +27,19 @@ class Shortage(StrEnum):
     CERTIFICATE_EXPIRED = "certificate_expired"
     """The node's certificate, or that of an issuer, has expired."""
     ARCHIVE_BEHIND = "archive_behind"
-    """The continuous backup is more than 60 s behind, not counting a longer `--interval`."""
+    """The continuous backup is more than 60 s behind. An `--interval` above 1 s raises this threshold by the
+    difference.
+    """
     BASE_BACKUPS_FAILED = "base_backups_failed"
     """The archiver's last three or more base backups have failed."""
     CLASSES_DIFFER = "classes_differ"
     """The node's replicated classes differ from the leader's."""
     PASSWORD_DIFFERS = "password_differs"  # noqa: S105  # no password
-    """The cluster does not accept the password in the node's file."""
+    """The cluster does not accept the password in the node's `--password-file`."""
     SETTINGS_DIFFER = "settings_differ"
-    """The node differs from most others in a setting that should be equal."""
+    """The node differs from most others in `--memory`, `--election-timeout`, `--heartbeat`, `--reads`,
+    `--fast-failover`, `--script-time-limit` or `--archive-log`.
+    """
     BROKEN_LINK = "broken_link"
     """Two running nodes do not reach each other directly, in one direction or both."""
     SLOW_LINK = "slow_link"
@@ -43,29 +47,37 @@ class Shortage(StrEnum):
     TIMERS_FAILED = "timers_failed"
     """Timers of replicated objects have failed for good."""
     TIMERS_REFUSED = "timers_refused"
-    """The leader's code will refuse pending timers. With 100,000 timers, this check takes minutes."""
+    """Some pending timers do not fit the leader's version of their class, and will fail when they are due. With 100,000
+    timers, the leader needs minutes to find them.
+    """
     TIMERS_STALLED = "timers_stalled"
-    """The timers of a class do not run: it is paused, the leader lacks the class or a worker, or they stay over 5 s
-    late.
+    """The timers of a replicated class do not run. Either an import has paused the class, the leader lacks the class or
+    its worker process, or the timers keep being over 5 s late.
     """
     METHOD_SUSPENDED = "method_suspended"
-    """The node refuses a method that hung or kept crashing."""
+    """The node refuses calls of a replicated object's method for a while, because the method hung or kept crashing."""
     SCRIPT_ABORTED = "script_aborted"
-    """A script keeps exceeding a limit, or its client's timeout."""
+    """A script is aborted repeatedly, because it exceeds a limit or its client times out."""
     CLIENT_LIMIT = "client_limit"
     """The node has reached its limit of connections."""
     REPAIRED_DAMAGE = "repaired_damage"
-    """The node has repaired its files, and no scrub has passed since."""
+    """The node has repaired damage in its files, and no scrub (a check of all its files) has passed since."""
     DAMAGED_COPY = "damaged_copy"
-    """The node has replaced itself, and its old files are still there."""
+    """The node found its files damaged, set them aside, and rejoined as a new member. Check the disk, and then delete
+    those files.
+    """
     SCRUB_FAILED = "scrub_failed"
     """The node cannot verify its files."""
     DATA_DIFFERS = "data_differs"
-    """The node's data differs from another's, and no majority agrees."""
+    """The node's data differs from another node's, and no majority of the voters has the same data, so it is not known
+    which is right.
+    """
     OTHER_CLUSTER = "other_cluster"
     """Another cluster replies at an address in the node's `--join`, `--cluster` or invitation."""
     UNPROVEN_LINKS = "unproven_links"
-    """The cluster's data version is below 21, so nodes need not prove their membership yet."""
+    """The cluster's data version is below 21, so only `--secure` keeps another process from posing as a node. The
+    version rises by itself, and the problem's text says what it is waiting for.
+    """
 
 
 class Blocks(Enum):

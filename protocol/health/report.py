@@ -41,13 +41,15 @@ class State(StrEnum):
     DISK_FULL = "disk_full"
     """The node is running, but its disk has no space for writes."""
     DISK_STALLED = "disk_stalled"
-    """A sync does not return."""
+    """The node is running, but a sync of its disk (`fsync`) hangs."""
     DISK_FAILED = "disk_failed"
     """The test write that an idle node makes every few seconds has failed. `/readyz` shows the error."""
     STORAGE_LOST = "storage_lost"
     """The node's directory, or a data file in it, was deleted, moved or overwritten. It stores no more writes."""
     STORAGE_DAMAGED = "storage_damaged"
-    """The node is repairing its files or cannot load its TLS files, and could not restart."""
+    """The node is repairing its data files, or cannot load its TLS files. It keeps serving, but do not stop it now: it
+    would not start again.
+    """
     QUARANTINED = "quarantined"
     """The node's data differs from that of the majority, so it has stopped."""
     DIVERGED = "diverged"
@@ -55,8 +57,8 @@ class State(StrEnum):
     STOPPING = "stopping"
     """The node is shutting down."""
     UNREACHABLE = "unreachable"
-    """The node has been disconnected for about 0.5 s or silent for 1 s, or has sent no health report for 3 s. A longer
-    `--election-timeout` extends these times. No node reports this of itself.
+    """The queried node has had no connection to this node for about 0.5 s, no message from it for 1 s, or no health
+    report from it for 3 s. A longer `--election-timeout` extends these times.
     """
 
 
@@ -112,7 +114,8 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     disk_free_bytes: Count = 0
     """The free space on their file system."""
     disk_reserved_bytes: Count = 0
-    """The space beyond `disk_free_bytes` that the node can use because it runs as root."""
+    """The space that the file system reserves for root, if the node can use it. `disk_free_bytes` does not include it.
+    """
     disk_total_bytes: Count = 0
     """The size of that file system."""
     disk_usage_error: str = ""
@@ -170,7 +173,7 @@ class ElectionEvent(msgspec.Struct, frozen=True, kw_only=True):
     node: WireNodeId
     """The ID of the candidate or leader."""
     number: Count = 0
-    """The position among the events of that node's process."""
+    """The event's sequence number on that node. The count begins again when the node restarts."""
     age_ms: Count = 0
     """The time since the event."""
     term: Count
@@ -184,30 +187,35 @@ class ElectionEvent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Integrity(msgspec.Struct, frozen=True, kw_only=True):
-    """The results of a node's checks of its files and its data."""
+    """The results of a node's two integrity checks. A *scrub* verifies the node's files. A *comparison* checks that its
+    data equals that of the other nodes.
+    """
 
     is_scrubbing: bool = False
     """True while the node verifies its files."""
     scrub_age_s: Count = 0
     """Seconds since the files were last verified or rebuilt."""
     damage: str = ""
-    """The fault that awaits its repair, if any."""
+    """A description of the damage that the node has found in its files and not yet repaired, if any."""
     failure: str = ""
     """The reason why the latest scrub or repair did not finish, if it did not."""
     repaired: str = ""
-    """The fault that was repaired, if no scrub has passed since."""
+    """A description of the damage that the node has repaired, if no scrub has passed since."""
     repairs: Count = 0
     """Number of repairs."""
     damaged_copy: str = ""
-    """The folder with the damaged files of the member that this node has replaced, while that exists."""
+    """The folder in which the node set its damaged files aside before it rejoined as a new member, until you delete it.
+    """
     wants_digest: bool = False
     """True if the node asks the leader for a comparison."""
     digest_index: Count = 0
     """The log index of the latest comparison."""
     digest: str = ""
-    """The node's result of the comparison that ended with the log entry `digest_index`; empty if it has none."""
+    """The checksum of the node's data in the comparison that ended with the log entry `digest_index`; empty if it has
+    none.
+    """
     is_quarantined: bool = False
-    """True if a majority has outvoted the node's data."""
+    """True if the node's data differs from that of a majority of the voters, so that the node is quarantined."""
     is_disputed: bool = False
     """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
     differs_from: tuple[WireNodeId, ...] = ()
@@ -215,7 +223,7 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     is_unconfirmed: bool = False
     """Always False. It remains for scripts that read it in `status --json`."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
-    """The other nodes that are known to be outvoted, including unreachable and removed ones."""
+    """The other nodes that are known to be quarantined, including unreachable and removed ones."""
     tls_fault: str = ""
     """The reason why the TLS files cannot be loaded, if any."""
     scrub_percent: Count | None = None
@@ -223,7 +231,7 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     digest_percent: Count | None = None
     """The progress of the comparison while it runs."""
     is_awaited: bool = False
-    """True if an operator has requested the comparison that the node asks for."""
+    """True if an operator has requested the comparison (see `wants_digest`), as with `typed-raft scrub`."""
     is_diverged: bool = False
     """True if the node is stopping because it has committed writes that the cluster has lost."""
     diverged_peers: tuple[WireNodeId, ...] = ()

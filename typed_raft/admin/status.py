@@ -65,7 +65,7 @@ class NodeStatus:
     is_refused: bool = False
     """True if the node is running, but the login or the TLS handshake has failed. The table shows `refused`."""
     other_cluster: str = ""
-    """The ID of the cluster that runs at the node's address, if that is not the node's own."""
+    """The ID of another cluster, if one of its nodes replies at this node's address."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +77,7 @@ class ClusterStatus:
     leader: str
     """The leader's ID."""
     serves: bool
-    """True if the queried node completed a read, which requires a quorum."""
+    """True if the cluster is available: the queried node has just completed a read, which requires a quorum."""
     nodes: tuple[NodeStatus, ...]
     """The status of each node."""
     missing: str = ""

@@ -68,10 +68,10 @@ def proxy_metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
             "Replies that were fetched from a session after a failover",
             clients.hub.counts["recovered"],
         ),
-        ("failed_clients", "Times that an outage, or a gap in its messages, has failed a client", counters.failed),
+        ("failed_clients", "Clients refused or disconnected after an outage or missed messages", counters.failed),
         ("rejected_clients", "Clients that were not accepted", counters.rejected),
         ("timed_out_clients", "Clients that disconnected while their write waited", counters.timed_out),
-        ("evicted_clients", "Clients dropped at the limit of --buffers or of clients", counters.evicted),
+        ("evicted_clients", "Clients dropped to free --buffers, or to make room for new clients", counters.evicted),
     )
     return [
         *(NodeMetric(name=f"proxy_{name}", help=text, value=int(value)) for name, text, value in gauges),
