@@ -1,40 +1,6 @@
 """The known values of `--kind` and `--actor`, used to reject misspelled patterns.
 
-These are the main events, with their fields:
-
-- Roles and terms: `role.changed` (`role`, `previous`, `reason`, and the `term` of the new role), `term.advanced`
-  (`term`, `previous`), `terms.skipped` by a candidate of the store (its `term` before, and their `count`).
-- Votes: `campaign.declined` after an election timeout (`term`, `reason`; once while the reason lasts), `vote.granted`
-  (`candidate`, `term`, the voter's `last_log_index` and `last_log_term`, and both with the prefix `candidate_`),
-  `vote.refused` (`candidate`, `term`, `reason`), `pre_vote.answered` (`candidate`, `proposed`,
-  and `refusal`, which is null if the replica agreed).
-- The log: `entry.committed` (`first`, `last`, `term`, and `decided`, which is true if this replica counted the majority
-  itself), `log.conflicted` (`after`, `last`, `term`), `follower.lost_entries` (`peer`, `term`, `match_index`),
-  `peer.restarted` (`peer`, which had entries and now has an empty log).
-- Writes: `write.repeated` (`mid`, `client`, `index`), `mid.reused` (`mid`, `client`), `proposal.outdated` (`term`,
-  `after`).
-- Bugs: `command.failed` (`command`, `error`), `node.failed` (`error`, `traceback`), and for a user's machine
-  `machine.failed` (`request`, `error`, `file`, `line`, `traceback`, and the `index` of the last applied entry).
-- The trail: `trail.failed` (`reason`) if the writer has failed, `trail.shed` (`count` of dropped records),
-  `trail.unwritable` (`what`) in place of a delivery or port call that JSON cannot represent.
-- Saving and sending a snapshot: `snapshot.saved` (`last_included`, `changes`, `first`), `snapshot.held_back`
-  (`last_included`), `snapshot.sent` (`peer`, `last_included`), `snapshot.outrun` (`peer`, `last_included`),
-  `snapshot.resent` (`peer`, `offset`).
-- Receiving a snapshot: `snapshot.installed` (`last_included`, `records`), `snapshot.not_needed` (`last_included`),
-  `snapshot.refused` (`src`, `last_included`, and the `reason` `stale`, `out_of_order`, `checksum` or `data_differs`).
-- Loading state: `state.restored` from the disk (`term`, `voted_for`, `last`), `state.replaced` by a snapshot (`last`,
-  `keys`). A user's machine also has `state.reached` after each batch of entries (`last`, `checksum`).
-- Leadership transfer: `transfer.begun` (`term`), `transfer.offered` (`peer`, `term`), `leadership.transferred` (`term`,
-  `leader`), `leadership.kept` (`term`, `reason`), `leadership.not_held` (`term`, `leader`, `reason`).
-- Membership: `members.replaced` (`members`, `voteless`), `change.ruled` (`change`, `number`, `because`, and the
-  `ruling` `done`, `waits`, `refused`, or `elsewhere` if the replica is not the leader).
-- Connections to peers: `link.up` (`peer`, `lane`), `link.down` (`peer`, `lane`, `reason`), `link.full` (`peer`, `lane`,
-  `bytes`), `link.refused` (`peer`, `reason`).
-- Client limits: `client.closed` (`connection`, `bytes`, and the `reason` `unread`, `unanswered`, `pipeline` or
-  `unauthenticated`), `door.shut` (`error`) if the node cannot accept connections.
-- Health and the named master: `health.changed` (`member`, `state`, `why`), `master.named` (`master`, `epoch`).
-- Integrity checks: `storage.damaged` (`reason`), `data.differs`. The replay of this process ends there.
-- Function libraries: `library.evicted` (`digest`, `bytes`) at their memory limit.
+`docs/trail.md` describes each event and its fields.
 """
 
 from collections.abc import Collection, Iterable

@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from typing import get_args
 
 import pytest
 
@@ -10,6 +11,7 @@ from audit.timeline.kinds import EVENTS, NETWORK_EVENTS
 from tests.audit.small_run import small_run
 from tests.audit.trails import Replica
 from tests.layout import ROOT
+from trail.network.events import Event as NetworkEvent
 
 
 @pytest.fixture
@@ -85,6 +87,22 @@ def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     named -= {"health.problem", "health.resolved", "storage.repair_failed", "storage.scrub_failed"}  # log lines
     named -= {"script.aborted", "script.slow"}  # log lines too
     assert {name for name in named if not name.endswith(files)} == EVENTS
+
+
+def documented_events(heading):
+    """The events in the tables of a section of `docs/trail.md`, each with the names in its column of fields."""
+    section = (ROOT / "docs" / "trail.md").read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| `([a-z_]+\.[a-z_]+)` \|(.*?)\|", section, re.MULTILINE)
+    return {event: set(re.findall(r"`(\w+)`", fields)) for event, fields in rows}
+
+
+def test_manual_lists_every_event_of_a_replica() -> None:
+    assert documented_events("Named events").keys() == EVENTS
+
+
+def test_manual_lists_every_event_of_the_network_trail_with_its_fields() -> None:
+    fields = {each.__struct_config__.tag: set(each.__struct_fields__) - {"at"} for each in get_args(NetworkEvent)}
+    assert documented_events("The network trail") == fields
 
 
 def test_audit_timeline_knows_every_event_kind_of_the_network_trail() -> None:
