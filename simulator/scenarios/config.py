@@ -202,7 +202,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One run, as a configuration file describes it. Times are seconds."""
 
     lifetime: float
-    """Seconds over which the requests are spread."""
+    """Length of the period in which the clients send their requests, in seconds."""
     replicas: int
     """Number of replicas."""
     requests: int
@@ -224,7 +224,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     extra_events: tuple[AnyEvent, ...] = ()
     """Further events, of types that other simulators would reject in `events`."""
     tests: Tests = Tests()
-    """The limits by which the run is graded: thresholds from 0 to 10^12, and fractions from 0 to 1."""
+    """The limits by which the run is graded: `benchmarks`, with three thresholds from 0 to 10^12 for each figure, and
+    four `maximum_..._fraction` limits from 0 to 1.
+    """
     late_start: LateStart | None = None
     """Starts one replica late, by 0 to 600 seconds: `{"replica": ID, "delay": SECONDS}`."""
     value_size: int = 32
@@ -234,7 +236,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     burst: int = 0
     """If not 0, requests are not spread evenly but sent whenever fewer than this many are in flight.
 
-    It is bounded because a full socket would lose requests.
+    The maximum exists because a full socket buffer would lose requests.
     """
 
     repeats: float = 0.0
@@ -253,7 +255,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """If true, replicas keep their log, term and vote across restarts, in a temporary directory in `RAFT_DATA`."""
 
     founders: int = 0
-    """If not 0, the number of initial members; the other replicas join through `change_members` events.
+    """If not 0, only this many replicas are members at the start. `change_members` events can add the others.
 
     It needs `redis` and `durable`.
     """

@@ -86,8 +86,8 @@ class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
 class ResetConnections(VirtualEvent, frozen=True, kw_only=True, tag="reset_connections"):
     """Reset the connections from a replica to `peers` random others. It keeps running, and reconnects at once.
 
-    Killing a replica likewise closes its connections to all peers that it can reach. In both cases, the peers notice
-    only with `RAFT_FAST_FAILOVER=1`.
+    The peers notice a closed connection only with `RAFT_FAST_FAILOVER=1`. The same holds when a replica is killed,
+    which closes its connections to all peers that it can reach.
     """
 
     replica: str = "leader"
@@ -124,7 +124,10 @@ class Delay(OwnEvent, frozen=True, kw_only=True, tag="delay"):
 
 
 class Reorder(OwnEvent, frozen=True, kw_only=True, tag="reorder"):
-    """Hold back the fraction `rate` of the messages until the next one on the link overtakes them, or for `max_ms`."""
+    """Deliver the fraction `rate` of the messages out of order.
+
+    Such a message is held back until the next message on the same link has overtaken it, but for at most `max_ms`.
+    """
 
     rate: float = 0.2
     max_ms: float = 50.0
@@ -142,10 +145,10 @@ class Corrupt(OwnEvent, frozen=True, kw_only=True, tag="corrupt"):
 
 
 class Hostile(OwnEvent, frozen=True, kw_only=True, tag="hostile"):
-    """Send every replica `per_second` malformed datagrams a second, forged as from peers or from outsiders.
+    """Send every replica `per_second` malformed datagrams a second, with forged senders.
 
-    They have bad encodings, missing fields, wrong types, huge integers or deep nesting. Their sender is a replica's ID
-    or one of `BAD0` to `BAD7`. Replying to them is not an error.
+    They have bad encodings, missing fields, wrong types, huge integers or deep nesting. The forged sender is a
+    replica's ID, or one of the unknown IDs `BAD0` to `BAD7`. Replying to them is not an error.
     """
 
     per_second: float = 100.0
@@ -171,8 +174,9 @@ class Resume(OwnEvent, frozen=True, kw_only=True, tag="resume"):
 class Restart(OwnEvent, frozen=True, kw_only=True, tag="restart"):
     """Kill a replica's process, and restart it under the same ID `after_s` seconds later.
 
-    In a `durable` scenario, it is killed with SIGKILL, as by a power cut, and keeps its disk. Otherwise it forgets its
-    state, which can make the run fail. It must send a new hello before the run ends.
+    In a `durable` scenario, the replica is killed with SIGKILL, as by a power cut, and keeps its disk. Otherwise it
+    forgets its term, vote and log. Raft does not tolerate that, so even a correct replica can then fail the run. The
+    restarted replica must send a new hello before the run ends.
     """
 
     replica: str = "leader"
@@ -186,7 +190,10 @@ class RestartAll(OwnEvent, frozen=True, kw_only=True, tag="restart_all"):
 
 
 class Wipe(OwnEvent, frozen=True, kw_only=True, tag="wipe"):
-    """Kill a durable replica, and restart it `after_s` seconds later with an empty disk; it must not vote again."""
+    """Kill a durable replica, and restart it `after_s` seconds later with an empty disk.
+
+    The replica has forgotten its votes, so a correct cluster does not let it vote again.
+    """
 
     replica: str = "leader"
     after_s: float = 1.0
@@ -216,12 +223,15 @@ DiskRow: TypeAlias = Literal["any", "state", "entry", "record"]
 class DiskFlip(VirtualEvent, frozen=True, kw_only=True, tag="disk_flip"):
     """Flip one bit of the durable data on a replica's disk.
 
-    The replica may never read the corrupt row. If it does, it stops and is not restarted.
+    If the replica later reads the corrupt row, it stops and is not restarted. It may also never read that row.
     """
 
     replica: str = "leader"
     row: DiskRow = "any"
-    """The kind of row to corrupt: term and vote, a log entry, or a snapshot record. Without one, any row."""
+    """The kind of row to corrupt: the term and vote (`state`), a log `entry`, or a snapshot `record`.
+
+    If the disk has no row of that kind, any row is taken.
+    """
 
 
 class DiskMisdirect(VirtualEvent, frozen=True, kw_only=True, tag="disk_misdirect"):
@@ -254,11 +264,17 @@ class Unseat(OwnEvent, frozen=True, kw_only=True, tag="unseat"):
     """The fault to use: that of `part_leader`, `part_hard`, `part_oneway` (either direction) or `pause`."""
     after_ms: float = 10.0
     lasts_ms: float = 1000.0
-    """Maximum milliseconds for which each leader is out; then all partitions heal and all replicas resume."""
+    """Maximum milliseconds for which each leader is isolated or paused.
+
+    Afterwards, all partitions heal and all replicas resume.
+    """
     times: int = 10
     """Maximum number of leaders to depose; 0 cancels an earlier `unseat` event."""
     flood: int = 0
-    """Number of additional requests sent while each leader is out, and shortly afterwards; most go to it."""
+    """Number of additional requests that are sent while each leader is isolated or paused, and shortly afterwards.
+
+    Most of them go to that leader.
+    """
     stops_clock: bool = False
     """If true and `way` is `pause`, the leader's monotonic clock stops too."""
 
@@ -312,8 +328,8 @@ class ChangeMembers(VirtualEvent, frozen=True, kw_only=True, tag="change_members
     `remove` removes a member, which keeps running; `replace` kills one and adds the next unused replica. `move` changes
     a member's address, and `transfer` makes it the leader.
 
-    `upgrade` enables the features of a new release. In a run with this change, replicas start with the previous release
-    and run the new one after their first or second restart.
+    `upgrade` enables the features of a new release. In a run with this change, the replicas start with an older
+    release. A restart installs the new release on a replica, but some of the joining replicas need two restarts.
     """
 
     change: MemberChange = "join"
