@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from socket import socket
 from typing import Final
 
+from actors.machines.errors import MachineError
 from actors.runtime.clock import now
 from actors.runtime.udp import bound_socket
 from actors.settings import SettingsError
@@ -59,11 +60,12 @@ def say_hello(argv: list[str], *, is_script: bool) -> Link | None:
         options = options_from(parse_command_line(argv, is_script=is_script), os.environ)
         if options.data is not None:
             return None
+        options.load_machine("")
         for number in STOP_SIGNALS:
             signal.signal(number, lambda *_: os._exit(0))  # there is nothing to stop or to flush yet
         bound = bound_socket()
         hello = Hello(src=options.me, dst=NOBODY, leader=NOBODY)
         bound.sendto(stamped(encode(hello), 1), (bound.getsockname()[0], options.port))
-    except SettingsError, TrailError, OSError:  # the start that follows meets the error again, and reports it
+    except SettingsError, MachineError, TrailError, OSError:  # the start that follows meets it again, and reports it
         return None
     return Link(bound=bound, hello_sent_at=now())

@@ -1,15 +1,15 @@
 """A machine's code: the modules of its state and requests, and the user's modules that they import, directly or not.
 
 For the digest, comments, docstrings, layout, paths, and Python's version and options do not count. Installed libraries
-are left out.
+are left out. Code that may compute differently than it did in 2.1.0 has another digest than it had there.
 """
 
 import ast
 import hashlib
 import sys
 import warnings
-from collections.abc import Iterable, Iterator
-from decimal import getcontext
+from collections.abc import Collection, Iterator
+from decimal import ROUND_HALF_EVEN, Context, DivisionByZero, InvalidOperation, Overflow, getcontext
 from importlib import import_module
 from importlib.machinery import PathFinder
 from importlib.util import find_spec, resolve_name
@@ -20,6 +20,9 @@ from actors.machines.errors import MachineError
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
 _NOT_THE_USERS: Final = frozenset({*sys.stdlib_module_names, "__main__", "typed_raft"})
+_UNCHANGED: Final = Context(
+    28, ROUND_HALF_EVEN, -999_999, 999_999, 1, 0, [], [InvalidOperation, DivisionByZero, Overflow]
+)
 
 
 class _Source(NamedTuple):
@@ -32,9 +35,12 @@ class _Source(NamedTuple):
 
 
 class Code:
-    """The code of the state class `cls`, and of the `others` of its imported modules. Raises MachineError."""
+    """The code of the state class `cls`, and of the `others` of its imported modules. Raises MachineError.
 
-    def __init__(self, cls: type, others: Iterable[str]) -> None:
+    With `as_in_2_1`, it has the digest and the `decimal` context that a replica of 2.1.0 had under this interpreter.
+    """
+
+    def __init__(self, cls: type, others: Collection[str] = (), *, as_in_2_1: bool = False) -> None:
         digest, trees = hashlib.blake2b(cls.__qualname__.encode(), digest_size=6), dict[_Source, ast.Module]()
         for name in cls.__module__, *others:
             if not (file := getattr(module := sys.modules[name], "__file__", None)):
@@ -44,11 +50,19 @@ class Code:
                 _follow(_Source(getattr(module.__spec__, "name", name), Path(file)), cls.__module__, trees)
             except (OSError, SyntaxError) as error:
                 raise MachineError(f"the source of {cls.__name__} cannot be read: {error}") from None
-        for tree in trees.values():
-            digest.update(ascii(_outline(tree)).encode())
+        for source, tree in trees.items():
+            read = parsed(source.path, sys.flags.optimize) if as_in_2_1 and sys.flags.optimize else tree
+            digest.update(ascii(_outline(read)).encode())
+        if set(others) - {cls.__module__}:  # the trees may be the same, if the state's module imports those lazily
+            digest.update(b"package")
+        self.initial_context: Final = _current_context()
+        """The `decimal` context as the modules have left it, in which the first state is made."""
+        is_own = sys.flags.thread_inherit_context or not (as_in_2_1 or _is_same(self.initial_context, _UNCHANGED))
+        self.decimal_context: Final = self.initial_context if is_own else Context(flags=[])
+        """The context of requests: the modules' own if they have set one, or else that of a new thread."""
+        if not (as_in_2_1 or _is_same(self.decimal_context, Context())):
+            digest.update(_settings(self.decimal_context).encode())
         self.digest: Final = digest.hexdigest()
-        self.decimal_context: Final = getcontext().copy()
-        """As the modules have left it. Each thread has a context of its own, so an actor's would be the default."""
         self._modules: Final = {cls.__module__, *(each.module for each in trees)}
         self._bases: Final = {each.module: _bases(tree) for each, tree in list(trees.items())[1:]}
 
@@ -66,6 +80,21 @@ class Code:
         # With `slots=True`, the class that the decorator has replaced is a subclass too.
         named = [each for each in own if _attribute(sys.modules.get(each.__module__), each.__qualname__) is each]
         return named + [each for subclass in below for each in self.subclasses(subclass)]
+
+
+def _current_context() -> Context:
+    context = getcontext().copy()
+    context.clear_flags()
+    return context
+
+
+def _settings(context: Context) -> str:
+    traps = sorted(signal.__name__ for signal, is_set in context.traps.items() if is_set)
+    return ascii([context.prec, context.rounding, context.Emin, context.Emax, context.capitals, context.clamp, traps])
+
+
+def _is_same(one: Context, other: Context) -> bool:
+    return _settings(one) == _settings(other)
 
 
 def _loaded(module: str) -> object:
@@ -96,10 +125,12 @@ def last_name(node: ast.expr | None) -> str:
             return ""
 
 
-def parsed(path: Path) -> ast.Module:
-    """Return the syntax tree of a file, which is the same under `-OO` and `-W error`."""
+def parsed(path: Path, optimize: int = 0) -> ast.Module:
+    """Return the syntax tree of a file, whatever options the interpreter has, such as `-OO` and `-W error`."""
     with warnings.catch_warnings(action="ignore"):
-        return ast.parse(path.read_bytes(), path, optimize=0)
+        tree = compile(path.read_bytes(), path, "exec", ast.PyCF_ONLY_AST, dont_inherit=True, optimize=optimize)
+    assert isinstance(tree, ast.Module), "a file is no module"
+    return tree
 
 
 def imports(module: str, path: Path, own: str) -> bool:

@@ -4,12 +4,15 @@ The commands are the dataclasses in the state's module or package whose method `
 those whose method `query` does. The outcome of a request is the JSON `{"result": ...}`, or `{"refused": "..."}` after a
 ValueError, or `{"error": "..."}` after any other exception. Nothing is rolled back, so a ValueError after a change is
 an error too.
+
+Stored data runs as it was written: its digest selects the `Reading` of the code.
 """
 
 import hashlib
 import sys
 from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import is_dataclass
 from decimal import localcontext
 from functools import cache
@@ -46,16 +49,33 @@ class RequestClass(NamedTuple):
     result: Codec
 
 
+class Reading(NamedTuple):
+    """One way to make a machine of the same files. Two that may compute differently have different digests."""
+
+    has_package: bool = True
+    """False if only the requests in the state's module count, and the rest of its package is not imported."""
+    as_in_2_1: bool = False
+    """See `Code`."""
+    problem: str = ""
+    """The reason why the rest of the package could not be used."""
+
+
+_WHOLE: Final = Reading()
+_OF_ONE_MODULE: Final = (Reading(has_package=False, as_in_2_1=True), Reading(has_package=False))
+
+
 class Machine:
     """The requests of the state class `cls`, and the JSON of its values. Raises MachineError."""
 
-    def __init__(self, cls: object) -> None:
+    def __init__(self, cls: object, reading: Reading = _WHOLE) -> None:
         if not (isinstance(cls, type) and is_dataclass(cls)):
             raise MachineError(f"the state of a machine must be a class with @dataclass, which {cls!r:.60} is not")
         self.cls: Final[type] = cls
         self.name: Final = f"{cls.__module__}:{cls.__qualname__}"
-        found = _requests_of(cls)
-        self._code: Final = Code(cls, dict.fromkeys(module for module, *_ in found.values()))
+        self.reading: Final = reading
+        found = _requests_of(cls, has_package=reading.has_package)
+        modules = dict.fromkeys(module for module, *_ in found.values())
+        self._code: Final = Code(cls, modules, as_in_2_1=reading.as_in_2_1)
         self.digest: Final = self._code.digest
         self._state: Final = Snapshots(cls, self._code)
         self.requests: Final = {
@@ -79,9 +99,26 @@ class Machine:
         place = f"the module {self.cls.__module__} or its package"
         return f"a command is a dataclass in {place} with {method}, and a query has `query`"
 
+    @property
+    def omission(self) -> str:
+        """A sentence if the requests in the rest of the state's package are not served; otherwise empty."""
+        module = self.cls.__module__
+        if self.reading.has_package or not hasattr(sys.modules.get(module.partition(".")[0]), "__path__"):
+            return ""
+        reason = self.reading.problem or "the stored data was written without those of other modules"
+        return f"Only the requests in the module {module} are served, because {reason}"
+
+    def explained(self, text: str) -> MachineError:
+        """Return an error with `text` and the `omission`, which may be its cause."""
+        return MachineError(f"{text}. {self.omission}" if self.omission else text)
+
+    def reading_for(self, digest: str) -> Reading | None:
+        """Return the reading of only the state's module that has this digest, if there is one."""
+        return _reading_for(self.cls, digest)
+
     def new_state(self) -> Any:  # noqa: ANN401
         """Return the state before the first command."""
-        with localcontext(self._code.decimal_context):
+        with localcontext(self._code.initial_context):
             return self.cls()
 
     def snapshot(self, state: object, *, checks_annotations: bool = True) -> str:
@@ -109,7 +146,7 @@ class Machine:
             raise MachineError(f"{request.__name__} is a class: send an instance, {request.__name__}(...)")
         name = type(request).__name__
         if (known := self.requests.get(name)) is None or known.cls is not type(request):
-            raise MachineError(f"{name} is no request of {self.cls.__name__}: {self._rule}")
+            raise self.explained(f"{name} is no request of {self.cls.__name__}: {self._rule}")
         arguments = known.arguments.dump(request)
         self.decode(known.kind, name, arguments)
         return known.kind, name, arguments
@@ -118,7 +155,7 @@ class Machine:
         """Return the request that `encode` has described."""
         if (known := self.requests.get(name)) is None or known.kind != kind:
             others = ", ".join(f"the {each.kind} {name}" for name, each in self.requests.items())
-            raise MachineError(f"{self.cls.__name__} has no {kind} {name[:40]!r}; it has {others}")
+            raise self.explained(f"{self.cls.__name__} has no {kind} {name[:40]!r}; it has {others}")
         if len(arguments.encode()) > _ARGUMENTS_BYTES_MAX:
             raise MachineError(f"{name} has more than {_ARGUMENTS_BYTES_MAX:,} bytes of JSON")
         return known.arguments.load(arguments)
@@ -164,16 +201,32 @@ class Machine:
         return f"{self.name}@{self.digest}"
 
 
-_machine_of: Final[Callable[[type], Machine]] = cache(Machine)
+def _reading_for(cls: type, digest: str) -> Reading | None:
+    return next((each for each in _OF_ONE_MODULE if Code(cls, as_in_2_1=each.as_in_2_1).digest == digest), None)
+
+
+@cache
+def _machine_of(cls: type, stored: str) -> Machine:
+    if stored and isinstance(cls, type) and (reading := _reading_for(cls, stored)) is not None:
+        return Machine(cls, reading)
+    try:
+        return Machine(cls)
+    except MachineError as error:
+        with suppress(MachineError):  # the state's module may be a machine by itself
+            return Machine(cls, Reading(has_package=False, problem=str(error)))
+        raise
 
 
 def machine_of(cls: type | Machine) -> Machine:
     """Return the one machine of a state class. A replay passes a machine of its own."""
-    return cls if isinstance(cls, Machine) else _machine_of(cls)
+    return cls if isinstance(cls, Machine) else _machine_of(cls, "")
 
 
-def machine_from(environment: Mapping[str, str]) -> Machine | None:
-    """Import the class in `RAFT_MACHINE`, also from the working directory; None if unset. Raises MachineError."""
+def machine_from(environment: Mapping[str, str], stored: str = "") -> Machine | None:
+    """Import the class in `RAFT_MACHINE`, also from the working directory; None if unset. Raises MachineError.
+
+    The digest of `stored` data selects the reading. Without data, `MODULE:CLASS@DIGEST` may do that.
+    """
     if not (name := environment.get(VARIABLE)):
         return None
     from pkgutil import resolve_name  # noqa: PLC0415  # `node.py` starts faster without it
@@ -182,8 +235,9 @@ def machine_from(environment: Mapping[str, str]) -> Machine | None:
         raise MachineError(f"{VARIABLE} must be MODULE:CLASS, such as locks:Locks, not {name!r}")
     if str(Path.cwd()) not in sys.path:
         sys.path.append(str(Path.cwd()))
+    path, _, named = name.partition("@")
     try:
-        return _machine_of(resolve_name(name))
+        return _machine_of(resolve_name(path), stored or named)
     except Exception as error:
         reason = error if isinstance(error, MachineError) else f"{type(error).__name__}: {error}"
         raise MachineError(f"{VARIABLE}={name} cannot be used: {reason}{_file_note(name)}") from error
@@ -207,14 +261,16 @@ def _outcome(kind: str, text: str) -> str:
     return json.encode({kind: text[:300].encode(errors="replace").decode()}).decode()
 
 
-def _requests_of(state: type) -> dict[str, tuple[str, type, Kind, object]]:
+def _requests_of(state: type, *, has_package: bool) -> dict[str, tuple[str, type, Kind, object]]:
     """Return, by name, the module that has each request, its class, its kind and the type of its result.
 
     A request in the state's module hides any other of its name.
     """
     found: dict[str, tuple[str, type, Kind, object]] = {}
     try:
-        others = [import_module(each) for each in modules_with_requests(state, _METHODS.values())]
+        others = [
+            import_module(each) for each in (modules_with_requests(state, _METHODS.values()) if has_package else ())
+        ]
     except (Exception, SystemExit) as error:
         raise MachineError(f"a module with requests of {state.__name__} cannot be imported: {error!r}") from error
     own = sys.modules[state.__module__]

@@ -17,8 +17,8 @@ from audit.reading.records import Opened
 class ReplayedMachine(Machine):
     """The current code of a machine, under the digest of the recorded code, so that the recorded log fits it."""
 
-    def __init__(self, cls: type, digest: str) -> None:
-        super().__init__(cls)
+    def __init__(self, machine: Machine, digest: str) -> None:
+        super().__init__(machine.cls, machine.reading)
         self.digest = digest  # type: ignore[misc]  # final everywhere but in a replay
         self.on_crash: Callable[[Crash, Exception], object] = lambda _crash, _error: None
         """Called at once after a request has crashed, while the state is as the request has left it."""
@@ -41,16 +41,17 @@ def machine_in(opened: Opened) -> ReplayedMachine | None:
     if opened.machine is UNSET:
         return None
     name, _, digest = opened.machine.partition("@")
-    if (machine := machine_from(os.environ)) is None:
+    if (machine := machine_from(os.environ, digest)) is None:
         raise MachineError(f"it ran a user's machine; to import that, set {VARIABLE}={name!r}")
     if machine.cls.__qualname__ != name.partition(":")[2]:  # no edit, but another machine
         raise MachineError(f"it ran {opened.machine!r}, but {VARIABLE} has other code, {machine.label!r}")
-    return ReplayedMachine(machine.cls, digest)
+    return ReplayedMachine(machine, digest)
 
 
 def is_machine_edited(opened: Opened) -> bool:
     """Return True if `RAFT_MACHINE` names other code than the replica ran."""
+    digest = "" if opened.machine is UNSET else opened.machine.partition("@")[2]
     with suppress(MachineError):  # a replay reports that
-        if opened.machine is not UNSET and (machine := machine_from(os.environ)) is not None:
-            return machine.digest != opened.machine.partition("@")[2]
+        if digest and (machine := machine_from(os.environ, digest)) is not None:
+            return machine.digest != digest
     return False

@@ -3,20 +3,23 @@
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from decimal import localcontext
+from decimal import DefaultContext, localcontext
 from importlib import invalidate_caches
 from pathlib import Path
 
 import pytest
 
+from actors.machine_state import require_fit
 from actors.machines.errors import MachineError
 from actors.machines.machine import machine_from
+from messages.entry import Write
 from tests.layout import ROOT
 
 HEAD = "from dataclasses import dataclass\n"
 BOOK = HEAD + "@dataclass\nclass Book:\n    orders: int = 0\n"
 PLACE = HEAD + "@dataclass\nclass Place:\n    def apply(self, book: Book) -> int:\n        return 1\n"
 IMPORT = "from börse.book import Book\n"
+CANCEL = PLACE.replace("Place", "Cancel")
 TRAP = "raise SystemExit('imported')\n"
 
 
@@ -26,12 +29,12 @@ def load(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
 
-    def loaded(**modules):
+    def loaded(stored="", suffix="", **modules):
         for name, source in {"__init__": "", "book": BOOK, **modules}.items():
             (path := tmp_path / "börse" / f"{name}.py").parent.mkdir(parents=True, exist_ok=True)
             path.write_text(source, "utf-8")
         forget()
-        return machine_from({"RAFT_MACHINE": "börse.book:Book"})
+        return machine_from({"RAFT_MACHINE": f"börse.book:Book{suffix}"}, stored)
 
     def forget():
         invalidate_caches()
@@ -140,3 +143,43 @@ def test_subclass_is_known_before_its_lazy_import_has_run(load) -> None:
     limit = HEAD + "from .book import Order\n@dataclass\nclass Limit(Order): ...\n"
     machine = load(book=BOOK + order + PLACE + "    order: Order\n", limit=limit)
     assert repr(machine.decode("command", "Place", '{"order":{"$type":"Limit"}}')) == "Place(order=Limit())"
+
+
+@pytest.mark.parametrize(
+    ("other", "reason"),
+    [
+        ("import absent_library\n" + IMPORT + CANCEL, "No module named 'absent_library'"),
+        (IMPORT + CANCEL + "    tags: set[str]\n", "Cancel.tags is a set"),
+    ],
+)
+def test_module_that_is_a_machine_by_itself_runs_without_an_unusable_package(load, other, reason) -> None:
+    machine = load(book=BOOK + PLACE, other=other)
+    assert list(machine.requests) == ["Place"]
+    with pytest.raises(
+        MachineError, match=f"Only the requests in the module börse.book are served, because .*{reason}"
+    ):
+        machine.decode("command", "Cancel", "{}")
+    repaired = load(machine.digest, book=BOOK + PLACE, other=IMPORT + CANCEL)
+    assert (repaired.digest, list(repaired.requests)) == (machine.digest, ["Place"])
+
+
+def test_stored_digest_keeps_the_requests_of_a_module_that_the_state_imports_lazily(load) -> None:
+    modules = {"book": BOOK + PLACE + "def later():\n    from . import other\n", "other": IMPORT + CANCEL}
+    assert set(load(load(**modules).digest, **modules).requests) == {"Place", "Cancel"}
+
+
+def test_replica_without_data_refuses_an_entry_of_another_reading_and_names_the_setting(load) -> None:
+    book = "from decimal import *\ngetcontext().prec = 5\n" + BOOK + PLACE.replace("1", "getcontext().prec")
+    digest = "808f8314b922"  # from 2.1.0
+    write = Write(client="c", MID="m", key="Place", value="{}", operation="command", expected=digest)
+    with pytest.raises(MachineError, match=f"set RAFT_MACHINE=börse.book:Book@{digest}$"):
+        require_fit(load(book=book), write, 1)
+    require_fit(machine := load(suffix=f"@{digest}", book=book), write, 1)
+    assert machine.execute(machine.new_state(), "command", "Place", "{}")[0] == '{"result":28}'
+
+
+def test_requests_use_a_changed_default_context_if_the_modules_set_no_other(load, monkeypatch) -> None:
+    book = "from decimal import getcontext\n" + BOOK + PLACE.replace("1", "getcontext().prec")
+    monkeypatch.setattr(DefaultContext, "prec", 7)
+    machine = load(book=book)
+    assert machine.execute(machine.new_state(), "command", "Place", "{}")[0] == '{"result":7}'

@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from actors.machine_state import MachineState
+from actors.machines.machine import machine_of
 from actors.snapshots.records import Image, piece_name
 from audit.__main__ import main
 from audit.replaying.machines import ReplayedMachine
@@ -117,7 +118,7 @@ def test_debugger_stops_at_a_breakpoint_in_the_machine_and_quitting_there_is_no_
 
 
 def test_edited_code_loads_and_writes_snapshots_with_the_recorded_digest():
-    machine = ReplayedMachine(Bank, "recorded")
+    machine = ReplayedMachine(machine_of(Bank), "recorded")
     records = dict(MachineState(machine, 0, Image()).take_changes())
     assert records[piece_name(0)] == "recorded"
     assert MachineState(machine, 1, Image(records.items())).value == Bank()

@@ -12,6 +12,8 @@ from actors.machines.machine import machine_from
 from actors.snapshots.records import Image
 from messages.consensus import RestoredChunk
 from storage import SqliteStorage
+from tests.end_to_end.launch import GENEROUS_S
+from tests.end_to_end.small_hub import SmallHub
 from tests.released.archives import unpack
 from typed_raft.command import main
 
@@ -50,6 +52,24 @@ def test_exact_snapshot_and_tagged_commands_give_their_state(name, tmp_path, mon
     assert machine.digest == stored["digest"]
     assert repr(machine.load(stored["snapshot"])) == repr(state)
     assert repr([machine.decode(*each) for each in stored["commands"]]) == repr(commands)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    ("release", "kind"),
+    [
+        *(("2_1_0", kind) for kind in ("rounding", "default", "optimized", "package")),
+        *(("2_2_0", kind) for kind in ("rounding", "package")),
+    ],
+)
+def test_data_runs_as_it_was_written(release, kind, tmp_path) -> None:
+    unpack(ARCHIVE.with_name(f"machines_{release}.tar.xz"), tmp_path)
+    stored = json.loads((tmp_path / kind / "stored.json").read_bytes())
+    with SmallHub(tmp_path / kind, ("0000", "0001"), stored["environment"] | {"RAFT_DATA": "data"}) as hub:
+        fees = hub.insist("query", "fees", within_s=GENEROUS_S, name="Fees", arguments="{}")
+        paid = hub.insist("command", "pay", within_s=GENEROUS_S, name="Pay", arguments='{"cents": 5}')
+    assert json.loads(fees["value"])["result"] == stored["fees"]
+    assert json.loads(paid["result"])["result"] == stored["fees"][-1]
 
 
 def test_store_refuses_to_restore_the_data_of_a_machine(tmp_path, capsys) -> None:
