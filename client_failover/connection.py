@@ -67,8 +67,8 @@ class ResumableConnection:
     If no node is available for `timeout_s`, the requests get `UNAVAILABLE`, or `UNKNOWN` if they may have executed, and
     the connection is closed. Only a blocking command that may have taken an element waits on.
 
-    A cluster without sessions is used as a plain Redis connection would use it, except that reads are repeated. There,
-    a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
+    A server without sessions, such as a proxy, is used as a plain Redis connection would use it, except that reads are
+    repeated. There, a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
 
     With `ask`, the connection leaves a node as soon as another says that it is down (`client_failover.witnesses`).
     `counts` gets the numbers of `failovers`, and of the replies that were `recovered` from a session.

@@ -113,7 +113,7 @@ class Dispatcher:
         """
         queue, state = self._queue, self._state
         is_stateless = len(queue.waiting) > 1 and not (state.is_in_transaction or state.needs_own_connection)
-        with_transactions = is_stateless and state.reply_mode != "skip" and self._writer.has_sessions
+        with_transactions = is_stateless and state.reply_mode != "skip" and self._link.has_notices
         run, may_write = queue.leading(self._run_max, with_transactions=with_transactions)
         self._run_max = min(2 * self._run_max, RUN_COMMANDS_MAX)
         if not run or (may_write and queue.transactions.get(0) == len(queue.waiting)):

@@ -131,7 +131,7 @@ class Link:
         """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
         self._alive_at = self._stalled_at = -math.inf
         self.has_notices = False
-        """False if the server has rejected `SESSION ATTACH`, as a proxy does."""
+        """False if the server has rejected `SESSION ATTACH`, as a proxy does. It then has no sessions either."""
         self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self._on_replay: Callable[[], None] = lambda: None
@@ -296,8 +296,7 @@ class Link:
     @property
     def _may_leave_early(self) -> bool:
         """True if a write in flight has a session, so that leaving a node that might recover costs no error."""
-        has_sessions = self.has_notices and self.now >= self._nodes.has_no_sessions_until
-        return self._ask is not None and has_sessions and not self.is_paused
+        return self._ask is not None and self.has_notices and not self.is_paused
 
     def _consult_witness(self, began_at: float, asked_at: float, *, may_block: bool) -> tuple[float, float]:
         """Raise `NodeLostError` if the node is down, and ask if that is due. Return the last and next time to ask."""

@@ -19,8 +19,6 @@ SKIP_S: Final = 2.0
 """Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
 SURVEY_S: Final = 0.5
 """Maximum seconds for which a connection waits to learn the cluster of another address, before it adopts one."""
-UPGRADE_CHECK_S: Final = 5.0
-"""Seconds between requests for a session while a leader of release 2.0.0 keeps a data version that has none."""
 
 
 def address_text(address: SocketAddress) -> str:
@@ -67,8 +65,6 @@ class NodeList:
         self._surveyed: Final[dict[SocketAddress, str]] = {}
         """The cluster ID at an address; empty if it did not tell, or does not count."""
         self._silent_at: Final[dict[SocketAddress, float]] = {}
-        self.has_no_sessions_until = -math.inf
-        """The time before which no session is requested, because the cluster's data version had none."""
         self.may_need_login = True
         """False if the latest connection without a login was served."""
 
@@ -92,10 +88,6 @@ class NodeList:
     def note_anonymous(self, *, is_served: bool) -> None:
         """Note whether a node has served a connection without a login."""
         self.may_need_login = not is_served
-
-    def note_no_sessions(self, now: float) -> None:
-        """Note that the cluster's data version has no sessions."""
-        self.has_no_sessions_until = now + UPGRADE_CHECK_S
 
     def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
         """Return the addresses to ask for their cluster, before that of the node at `address` is adopted.

@@ -25,8 +25,6 @@ LARGE_REPLY_MIN: Final = 64 * 1024
 POOL_LARGE_REPLY_MIN: Final = 8 * 1024
 """Sizes from which a stored reply is freed at once. An idle connection of a pool may have no timer to do it later."""
 
-_NO_SESSIONS: Final = (b"-ERR unknown command", b"-ERR 'session|open' is too new")
-
 
 class Ticket(NamedTuple):
     """The session and the number of a request."""
@@ -94,11 +92,6 @@ class SessionWriter:
         self.session: ClientSession | None = None
 
     @property
-    def has_sessions(self) -> bool:
-        """False if the node or its cluster is known to be too old for sessions."""
-        return self._link.has_notices and self._link.now >= self._node.nodes.has_no_sessions_until
-
-    @property
     def ticket(self) -> Ticket | None:
         """The ticket of the latest write; None without a session."""
         return None if self.session is None else Ticket(self.session.id, self.session.run_number)
@@ -115,7 +108,7 @@ class SessionWriter:
             self.session = _take_spare(self._spare, self._node.state.user)
         session = self.session
         if session is None:
-            if not self.has_sessions:
+            if not link.has_notices:
                 return (yield from self._write_without_session(run, kind, blocks_s))
             return (yield from self._open())
         if session.must_close or link.now > session.used_at + SESSION_USE_S:
@@ -161,8 +154,6 @@ class SessionWriter:
         reply = yield from self._queue.next_reply()
         if reply[:1] == b"$":
             self.session = ClientSession(text_of(reply), sent_at, state.user)
-        elif reply.startswith(_NO_SESSIONS):
-            self._node.nodes.note_no_sessions(self._link.now)
         elif reply.startswith(b"-SESSIONSFULL"):
             yield from self._on_refusal(reply)
         elif state.transaction is None:

@@ -120,7 +120,7 @@ _DESCRIPTIONS: Final = {
     ),
     "request.failed": "A request on a worker thread, such as an HTTP request, has failed unexpectedly.",
     "sessions.missing": (
-        "The cluster's data version has no client sessions yet, so a write gets `UNKNOWN` if its node fails."
+        "The proxy uses a server without client sessions, such as another proxy. A write gets `UNKNOWN` if that fails."
     ),
     "start.failed": "The process cannot start. A node sets `in_use` if another process has its port or its directory.",
     "start.notice": "The process has a hint or a warning about its start, such as an unknown `TYPED_RAFT_*` variable.",

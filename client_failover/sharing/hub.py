@@ -71,7 +71,7 @@ class Hub:
         Reads have pools of their own, so that they do not wait for the disk. Nothing is shared while a client monitors:
         it must see the commands at its own node, with their clients' addresses.
         """
-        if self._monitors or (may_write and now < self.nodes.has_no_sessions_until):
+        if self._monitors:
             return None
         pool = self._pools.get((profile, may_write))
         if pool is None and len(self._pools) < POOLS_MAX:

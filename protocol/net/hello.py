@@ -5,7 +5,7 @@ request, in RESP or inline, begins with a zero byte, so one port serves both cli
 replies in the same format, and closes the connection after a refusal.
 
 ```
-\x00typed-raft\n <length> {"type":"link","to":"0001","lane":"urgent","sender":{"protocol":[1,1],"release":"2.0.0",
+\x00typed-raft\n <length> {"type":"link","to":"0001","lane":"urgent","sender":{"protocol":[1,1],"release":"2.2.0",
                            "knows":21,"cluster":"5f...","node":"0002","disk":"c1...","process":"9a...",
                            "address":"db2:7001"}}
 \x00typed-raft\n <length> {"type":"welcome","sender":{ ... }}
@@ -41,7 +41,7 @@ TLS_FIRST_BYTE: Final = 0x16
 PROTOCOL: Final = (1, 1)
 """The lowest and the highest version of the peer protocol that this release supports."""
 
-OLDEST_PEER: Final = "2.0.0"
+OLDEST_PEER: Final = "2.1.0"
 """The oldest release that can run beside this one."""
 
 BACKUP_RUNNING: Final = "another backup is in progress"

@@ -164,7 +164,7 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     timeout_s: float = 30.0
     """Seconds for which resumable clients wait for an outage to end."""
     without_sessions: bool = False
-    """With `resumable`: clients get no session, as in an old cluster. The checks assume no faults but `breaks`."""
+    """With `resumable`: clients get no session, as at a proxy. The checks assume no faults but `breaks`."""
     nested_frames: int = 0
     """Number of frames from peers whose JSON is nested so deeply that it overflows the decoder's stack."""
     object_calls: float = 0.0

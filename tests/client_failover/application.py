@@ -2,28 +2,21 @@
 
 import math
 import shlex
-from dataclasses import replace
 
 import hiredis
 
 from client_failover.connection import ResumableConnection
 from client_failover.nodes import NodeList
-from kvstore import executor
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
 from messages.kvstore.store import TimeOfDay
-from messages.versions import NEWEST
 from tests.kvstore.stage import UNIX_MS, Stage
 
 
 def refuse_sessions(monkeypatch) -> None:
-    """Let leaders refuse sessions, as one of release 2.0.0 does below data version 13."""
-    find = executor.find
-
-    def with_gate(arguments):
-        return replace(found, needs=NEWEST + 1) if (found := find(arguments)).name == "session|open" else found
-
-    monkeypatch.setattr(executor, "find", with_gate)
+    """Let nodes reject every `SESSION` command, as a proxy does."""
+    send = Application.send
+    monkeypatch.setattr(Application, "send", lambda self, data: send(self, data.replace(b"SESSION", b"UNKNOWN")))
 
 
 class SessionStage(Stage):

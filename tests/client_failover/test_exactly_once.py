@@ -330,7 +330,7 @@ def test_only_an_idle_session_is_evicted_at_the_session_limit(stage, app, monkey
     assert (other.take(1), len(stage.keyspace.sessions.records)) == ([1], 1)
 
 
-def test_cluster_without_sessions_gives_the_unknown_error_for_a_lost_write_and_repeats_reads(monkeypatch) -> None:
+def test_server_without_sessions_gives_the_unknown_error_for_a_lost_write_and_repeats_reads(monkeypatch) -> None:
     refuse_sessions(monkeypatch)
     app = SessionStage().application()
     assert app.call("INCR n", "INCR n") == [1, 2]

@@ -12,13 +12,13 @@ import pytest
 from tests.installed.environment import ROOT, Environment, made_in
 
 PREVIOUS = "65beb9ea16c6e54216f3b29c0b70eb387f2ab1b5"
-"""The latest release, 2.1.0."""
+"""The latest release, 2.1.0. It is the oldest that can run beside this one."""
 
-OLDEST_PEER = "01c185c0440139de413f42c88cf458bea86ec329"
-"""The oldest release that can run beside this one, 2.0.0. It leaves a cluster at data version 19."""
+TOO_OLD = "01c185c0440139de413f42c88cf458bea86ec329"
+"""The latest release that cannot run beside this one, 2.0.0."""
 
-TOO_OLD = "c76f565c682034664fe0e7dacf3201283d437619"
-"""The latest release that cannot run beside this one, 1.1.0. Its clusters have data version 19."""
+WITHOUT_SECRET = "c76f565c682034664fe0e7dacf3201283d437619"
+"""The latest release whose clusters have data version 19, and so no secret: 1.1.0."""
 
 
 def extract_source(commit: str, folder: Path) -> bool:

@@ -243,7 +243,7 @@ def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_no
 def test_node_refuses_too_old_a_release_and_serves_its_data_once_all_nodes_were_stopped(tmp_path) -> None:
     if not extract_source(TOO_OLD, source := tmp_path / "source"):
         pytest.skip(f"needs git, and the commit {TOO_OLD[:7]}")
-    advice = "upgrade all nodes to 2.0.0 first, or stop all nodes and start them on"
+    advice = "upgrade all nodes to 2.1.0 first, or stop all nodes and start them on"
     with Nodes(tmp_path / "nodes", checkout=source) as nodes:
         first, second, _ = nodes.all
         assert first.stop() == 0

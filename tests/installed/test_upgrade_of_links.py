@@ -10,7 +10,7 @@ from protocol.net.hello import BootstrapRequest, Challenge, LinkRequest, PeerInf
 from server.peers.dialer import ask
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
-from tests.installed.releases import OLDEST_PEER, TOO_OLD, extract_source
+from tests.installed.releases import PREVIOUS, WITHOUT_SECRET, extract_source
 from util.version import VERSION
 
 pytestmark = pytest.mark.processes
@@ -27,15 +27,12 @@ def reply_to_stranger(node):
 
 @pytest.fixture(autouse=True)
 def _sources(tmp_path) -> None:
-    for commit in TOO_OLD, OLDEST_PEER:
+    for commit in WITHOUT_SECRET, PREVIOUS:
         if not extract_source(commit, tmp_path / commit):
             pytest.skip(f"needs git, and the commit {commit[:7]}")
 
 
-@pytest.mark.parametrize(
-    "is_one_down", [False, pytest.param(True, marks=pytest.mark.repeat)], ids=["all are up", "one is down at first"]
-)
-def test_cluster_rises_under_writes_and_the_older_release_still_runs_its_directories(tmp_path, is_one_down) -> None:
+def test_cluster_rises_under_writes_and_the_older_release_still_runs_its_directories(tmp_path) -> None:
     (tmp_path / "password").write_text("quince")
     login, access = ("--password-file", str(tmp_path / "password")), {"password": "quince"}
     endpoints = [Endpoint(port=port, access=access) for port in free_ports(3)]
@@ -52,36 +49,32 @@ def test_cluster_rises_under_writes_and_the_older_release_still_runs_its_directo
         node.restart()
         clients.wait_for_replies(50)
 
-    with Nodes(tmp_path / "nodes", endpoints, login, checkout=tmp_path / TOO_OLD) as nodes:
+    with Nodes(tmp_path / "nodes", endpoints, login, checkout=tmp_path / WITHOUT_SECRET) as nodes:
         first, second, third = nodes.all
         third_id = third.id()
         for node in nodes.all:
             node.stop()
-            node.run_from(tmp_path / OLDEST_PEER)
-        running = nodes.all[: 2 if is_one_down else 3]
+            node.run_from(tmp_path / PREVIOUS)
+        running = first, second  # with all members up, the previous release would raise the version itself
         for node in running:
             node.start()
         for node in running:
             node.wait_until_serving()
 
-        with CheckedClients(nodes.all[:2], each=0, failover=2) as clients:
+        with CheckedClients(running, each=0, failover=2) as clients:
             install(first)
-            if is_one_down:
-                install(second)
-                until(lambda: is_waiting_for(f"node {third_id} to be reachable"), "status does not name the member")
-                assert members(first)["data_version"] == FLOOR
-                assert isinstance(reply_to_stranger(first), Welcome)
-                install(third, tmp_path / OLDEST_PEER)
-            else:
-                until(lambda: is_waiting_for("a leader of release 2.1.0"), "status does not ask for a newer leader")
-                install(second)
-                install(third)
+            install(second)
+            install(second, tmp_path / PREVIOUS)
+            until(lambda: is_waiting_for(f"node {third_id} to be reachable"), "status does not name the member")
+            assert members(first)["data_version"] == FLOOR
+            assert isinstance(reply_to_stranger(first), Welcome)
+            install(third)
             for node in nodes.all:
                 until(lambda node=node: isinstance(reply_to_stranger(node), Challenge), "a link needs no proof")
             assert (members(first)["data_version"], is_waiting_for("")) == (PROVEN_LINKS, False)
-            for node in nodes.all:
+            for node in first, third:
                 run_command("status", node.name, "--wait", "--timeout", "2m", *login)
-                install(node, tmp_path / OLDEST_PEER)
+                install(node, tmp_path / PREVIOUS)
         assert [*clients.failures, *clients.violations()] == []
         run_command("scrub", first.name, *login)
         assert all(isinstance(reply_to_stranger(node), Challenge) for node in nodes.all)

@@ -195,8 +195,8 @@ EXACTLY_ONCE: Final = (
         file=_SESSION,
         right="            queue.set_in_flight(kind, in_doubt=left)\n",
         wrong="            queue.set_in_flight(kind)\n",
-        bug="The client resends a lost write although the cluster is too old for sessions.",
-        shows="Before an upgrade, a write executes twice when its connection breaks.",
+        bug="The client resends a lost write although its server has no sessions.",
+        shows="A write executes twice when the connection of `connect` to a proxy breaks.",
         situation="without_sessions",
     ),
 )

@@ -9,7 +9,7 @@
 | `NAME:token` | The last fencing token. |
 | `NAME:last-token` | `typed-raft TOKEN`: a copy that shows that `NAME:token` belongs to a lock. It outlives that key. |
 
-Clients of 2.0.0 share these keys, and take a `NAME:token` with a TTL for a key of the application. So it never has one:
+Clients of 2.1.0 share these keys, and take a `NAME:token` with a TTL for a key of the application. So it never has one:
 `RETIRE` deletes it once the queue is empty.
 
 Except for `RETIRE`, the scripts take the queue as their key, and the name, the contender's ID and its TTL in

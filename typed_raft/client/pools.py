@@ -83,8 +83,7 @@ class LoopPools:
     def add(self, share: Share) -> None:
         """Send a share with the next run, or hand it back."""
         now, pool = self.loop.time(), self._pools[POOL_OF[share.requests[0][0]]]
-        is_open = not self.closed.done() and now >= self._cluster.has_no_sessions_until
-        if is_open and pool.admits(now - OLD_LOGIN_S, now):
+        if not self.closed.done() and pool.admits(now - OLD_LOGIN_S, now):
             self._awaited[share] = None
             pool.add(share, now, may_send=False)
         else:

@@ -25,8 +25,8 @@ SURVEY_INTERVAL_S: Final = 10.0
 LEADER_SEARCH_INTERVAL_S: Final = 5.0
 
 _NO_SESSIONS: Final = (
-    "The cluster's data version has no client sessions. Until all members are up and it is raised, a write that is in "
-    "flight when its node fails gets UNKNOWN."
+    "That server has no client sessions, so a write that is in flight when it fails gets UNKNOWN. Give the proxy the "
+    "addresses of the nodes, not that of another proxy."
 )
 
 
@@ -207,8 +207,7 @@ class Watcher:
                 self._unavailable.pop(address, None)
                 self.trouble = ""
                 self._say("node", "info", "node.chosen", f"Clients use the node at {address_text(address)}.")
-                is_upgrading = asyncio.get_running_loop().time() < self._nodes.has_no_sessions_until
-                self.has_sessions = node.is_attached and not is_upgrading
+                self.has_sessions = node.is_attached
                 if not self.has_sessions:
                     self._say("sessions", "warning", "sessions.missing", _NO_SESSIONS)
                 self.has_checked.set()

@@ -61,7 +61,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "lone_verdicts": Added(0.002, lone_verdicts, "a lagging node that alone knows that the leader's data is wrong"),
     "watched_members": Added(0.002, watched_members, "WATCH on hashes whose fields are stored separately"),
     "without_sessions": Added(
-        0.002, without_sessions, "clients that reconnect to a cluster whose data version has no sessions"
+        0.002, without_sessions, "clients that reconnect to servers without sessions, such as proxies"
     ),
     "nested_frames": Added(0.001, nested_frames, "frames whose JSON overflows the decoder's stack"),
     "libraries": Added(0.005, libraries, "functions that keep variables, through aborts, reloads and failovers"),

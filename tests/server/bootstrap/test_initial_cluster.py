@@ -209,7 +209,7 @@ def test_node_forms_no_cluster_with_too_old_a_release(monkeypatch) -> None:
     me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST)
     other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=FLOOR)
     monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
-    with pytest.raises(ClusterError, match=r"127.0.0.1:2 runs a release before 2\.0\.0"):
+    with pytest.raises(ClusterError, match=r"127.0.0.1:2 runs a release before 2\.1\.0"):
         InitialClusterBootstrap(me, None, print).run()
 
 

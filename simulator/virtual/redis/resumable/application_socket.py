@@ -11,7 +11,6 @@ from client_failover.connection import ResumableConnection
 from client_failover.frames import ReplySplitter
 from client_failover.nodes import NodeList, SocketAddress
 from client_failover.witnesses import PROBE, Question
-from kvstore.execution.errors import TOO_NEW
 from messages.ids import NodeId
 from protocol.resp.parser import Limits, RequestParser
 from simulator.virtual.control.host import VirtualHost
@@ -36,7 +35,6 @@ _CRASHED_S: Final = 3.0
 _ANSWER_S_MAX: Final = 0.5
 _SILENT_S: Final = 1.2
 """Seconds within which a healthy node sends something to a waiting client, however slowly that client reads."""
-_TOO_NEW: Final = f"-{TOO_NEW.format('session|open')}\r\n".encode()
 _RUN: Final = re.compile(rb"\*\d+\r\n\$7\r\nSESSION\r\n\$3\r\nRUN\r\n\$\d+\r\n(\S+)\r\n\$\d+\r\n(\d+)\r\n")
 
 
@@ -81,7 +79,7 @@ class ApplicationSocket:
         self.link: FaultyLink | None = None
         self._splitter = ReplySplitter()
         self._timer_at = math.inf
-        self._is_ticking = self._has_seen_resync = self._is_opening = False
+        self._is_ticking = self._has_seen_resync = False
         self.reset_at = math.inf
         """The time at which the application closed the connection."""
         self._completed = 0
@@ -160,8 +158,9 @@ class ApplicationSocket:
         link = self.link
         assert link is not None
         self._active_at = self._clients.now
-        self._is_opening = data.endswith(b"SESSION\r\n$4\r\nOPEN\r\n")
-        self.has_opened_session |= self._is_opening
+        self.has_opened_session |= data.endswith(b"SESSION\r\n$4\r\nOPEN\r\n")
+        if not self._shared.has_sessions:  # the node then rejects the command, as a proxy does
+            data = data.replace(b"$7\r\nSESSION\r\n", b"$7\r\nUNKNOWN\r\n")
         if run := _RUN.match(data):
             self.ticket = run[1].decode(), int(run[2])
         if not (run and data.endswith(f"\r\n{POISON}\r\n".encode())):
@@ -188,10 +187,7 @@ class ApplicationSocket:
     def on_bytes(self, data: bytes) -> None:
         """Take bytes from the node."""
         self._active_at = self._clients.now
-        frames = list(self._splitter.feed(data))
-        if not self._shared.has_sessions:
-            data = b"".join(_TOO_NEW if self._is_opening and each.startswith(b"$") else each for each in frames)
-        for frame in frames:
+        for frame in self._splitter.feed(data):
             self._interruptions += frame.startswith((b"-UNKNOWN", b"-UNAVAILABLE leader lost after"))
             self._has_seen_resync |= frame.startswith(b"-RESYNC")
             if frame.startswith(b"+RESOLVED"):
@@ -248,7 +244,7 @@ class ApplicationSocket:
             "is not sent again": self._interruptions >= 2,
             "the connection to the node was lost": not shared.has_sessions and self.moved_at >= since,
             "the session has expired": shared.has_clock_jumps,
-            "messages may have been missed": self._has_seen_resync,
+            "messages may have been missed": self._has_seen_resync or not shared.has_sessions,
         }
         if not any(has_occurred and words in text for words, has_occurred in causes.items()):
             shared.report(NO_ERROR, f"after {waited_s:.1f} s, {self.name} gets {text!r:.200}")
