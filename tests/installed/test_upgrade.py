@@ -1,23 +1,28 @@
 """A rolling upgrade with TLS, a password, proxies, an archiver, a rate limiter, collections, the feed, and objects.
 
-Both releases call the objects, and hold ephemeral keys. At the end, an undo goes back to a moment before the upgrade.
+Both releases call the objects, and hold ephemeral keys. One proxy keeps the older release, and another is replaced
+under load, like the archiver. At the end, an undo goes back to a moment before the upgrade. `pytest -s` shows counts.
 """
 
 import json
 import shlex
+import signal
 import sys
 import time
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 import typed_raft
+from kvstore.executor import BatchExecutor
 from server.backup.restore import adopt_restored
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.faults import Faults
+from tests.harness.load import Load
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
@@ -32,7 +37,7 @@ from tests.installed.releases import (
     extract_source,
     release_of,
 )
-from tests.released.archives import records_of_replica
+from tests.released.archives import held, records_of_replica, reply_to
 from tests.server.certificates import Authority
 from tests.sizes import SOAK
 
@@ -42,6 +47,7 @@ NEWER = (sys.executable, "-m", "typed_raft")
 CALLER = Path(__file__).with_name("ringing_caller.py")
 CALLERS = ("old", "new")
 PASSWORD = "quince and fig"
+KINDS = {"string": "str", "hash": "dict", "set": "list", "list": "a list", "zset": "a zset", "stream": "a stream"}
 TRANSIENT = {"catching_up", "no_leader", "stopping", "unreachable", "broken_link", "slow_link", "slow_disk"}
 """The problems that a restart or a busy machine may cause. Any other is a false alarm."""
 
@@ -79,12 +85,27 @@ def check_archive(archiver, expected) -> None:
     assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
-def check_restored_collections(archiver, collections, directory) -> None:
-    """Restore the archive's latest state, from a base backup that an earlier release has taken."""
-    run_command("restore", archiver.location, str(directory))
+def restored(source, directory):
+    run_command("restore", source, str(directory))
     adopt_restored(directory, "0001", ())
-    keyspace = records_of_replica(directory, "0001", ()).keyspace
+    return records_of_replica(directory, "0001", ()).keyspace
+
+
+def lasting_values(keyspace) -> dict:
+    """Return the values of all keys but the callers' ephemeral ones."""
+    batch = BatchExecutor(keyspace, index=1, now_ms=1)
+    keys = [key for key in reply_to(batch, 0, ("KEYS", "*")) if not key.startswith("alive:")]
+    return {key: held(batch, 0, key, KINDS[reply_to(batch, 0, ("TYPE", key))]) for key in keys}
+
+
+def check_restore(archiver, collections, node, login, folder) -> int:
+    """Restore the archive's latest state, from a base backup of the earlier release. Return the number of its keys."""
+    keyspace = restored(archiver.location, folder / "restored")
     assert collections.values_in(keyspace) == collections.values_in(collections.model.keyspace)
+    run_command("backup", node.name, backup := str(folder / "live.backup"), *login)
+    values = lasting_values(keyspace)
+    assert values == lasting_values(restored(backup, folder / "live"))
+    return len(values)
 
 
 def note_moment(store, hashes) -> tuple[str, dict]:
@@ -127,8 +148,31 @@ def wait_for_snapshots(nodes, store) -> None:
     until(lambda: all(count(node) > before[node] for node in nodes.all), "a node has saved no snapshot")
 
 
-def install_everywhere(cluster, program) -> None:
-    """Restart each node, and then the archiver, with this program."""
+@contextmanager
+def replaceable_proxy(nodes):
+    """Yield a function that replaces a proxy as the manual says, while a client with redis-py's defaults counts."""
+    with ExitStack() as stack:
+        proxies, counts, load = [stack.enter_context(Proxy(nodes, name="replaced-0"))], [], Load(0.01)
+
+        def replace(program) -> None:
+            old, new = proxies[-1], proxies[-1].successor(f"replaced-{len(proxies)}")
+            new.program = program
+            proxies.append(stack.enter_context(new))
+            old.signal(signal.SIGTERM)
+            assert old.wait() == 0, old.output
+            before = len(counts)
+            until(lambda: len(counts) > before + 5, "the new proxy does not serve the old one's client")
+
+        connect = partial(proxies[0].endpoint.connect, retries=True, timeout_s=90)
+        load.add(connect, lambda client: counts.append(client.incr("proxied")))
+        with load:
+            yield replace
+        print(f"{len(counts)} increments through {len(proxies)} proxies in turn, {len(load.exceptions)} errors")
+        assert (load.exceptions, counts) == ([], list(range(1, len(counts) + 1)))
+
+
+def install_everywhere(cluster, program, replace_proxy) -> None:
+    """Restart each node, and then a proxy and the archiver, with this program."""
     nodes, login, go_on = cluster.nodes, cluster.login, cluster.go_on
     for node in nodes.all:
         nodes.transfer(node)  # so that both releases lead while the cluster is mixed
@@ -141,6 +185,7 @@ def install_everywhere(cluster, program) -> None:
         go_on()
         assert false_alarms(node, login) == []
     cluster.limiter.check_exact_limit()
+    replace_proxy(program)
     cluster.archiver.kill()
     cluster.archiver.program = program
     cluster.archiver.start()
@@ -197,6 +242,7 @@ def cluster_under_load(release, tmp_path):
             yield SimpleNamespace(
                 nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on, limiter=limiter
             )
+        print(f"\n{clients.outcomes.total()} requests for counters and registers, {len(clients.failures)} errors")
         assert [*clients.failures, *clients.violations()] == []
         hashes.stop_writing_and_check()
         collections.stop_writing_and_check()
@@ -208,7 +254,8 @@ def cluster_under_load(release, tmp_path):
             expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
 
         check_archive(archiver, expected)
-        check_restored_collections(archiver, collections, tmp_path / "restored")
+        count = check_restore(archiver, collections, nodes.leader(), login, tmp_path)
+        print(f"{len(hashes.history) - 1} transactions; calls and timers: {expected}; {count} keys restored")
         check_health_and_data(nodes, login)
 
         undo = ("import", archiver.location, nodes.leader().name, "--until", moment, "--replace", *login)
@@ -222,19 +269,16 @@ def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_no
     release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
     with cluster_under_load(release, tmp_path) as cluster:
         nodes, data = cluster.nodes, CheckedBinaryData(cluster.store)
-        older, proxy = nodes.all[0].program, Proxy(nodes, name="newer-proxy")
-        proxy.program = NEWER
-        with proxy, proxy.endpoint.connect(timeout_s=90) as client:
-            for count, program in enumerate((NEWER, older), 1):
+        with replaceable_proxy(nodes) as replace_proxy:
+            for program in NEWER, nodes.all[0].program:
                 data.add()
                 wait_for_snapshots(nodes, cluster.store)
                 data.add()
                 cluster.archiver.wait_until_complete(int(1000 * time.time()))
-                install_everywhere(cluster, program)
+                install_everywhere(cluster, program, replace_proxy)
                 with Faults(nodes).applied("kill", nodes.leader()):
                     cluster.go_on()
                 data.check()
-                assert client.incr("rounds") == count
     for command in ("verify", cluster.archiver.location), ("audit", "summary", str(nodes.all[0].directory / "trail")):
         done = release.run("typed-raft", *command)
         assert done.returncode == 0, done.stdout + done.stderr
