@@ -217,6 +217,17 @@ def test_lazy_import_breaks_a_cycle_of_annotations(tmp_path, future, is_qualifie
     assert output_of(tmp_path, files, role) == ["True True"]
 
 
+def test_node_starts_although_its_module_lazily_imports_a_former_class_of_the_same_name(tmp_path):
+    shop = "from typed_raft import Replicated\nclass Shop(Replicated): pass"
+    caller = """
+from typed_raft.objects.worker.loading import load_classes
+from typed_raft.objects.worker.sources import Sources
+print(*(each.__module__ for each in load_classes("shop", Sources()).values()))
+"""
+    files = {"former.py": shop, "shop.py": f"lazy from former import Shop as FormerShop\n{shop}", "caller.py": caller}
+    assert output_of(tmp_path, files) == ["shop"]
+
+
 @pytest.mark.parametrize("package", [typed_raft, typed_raft.testing], ids=lambda each: each.__name__)
 def test_lazy_import_of_each_public_name_gives_no_module(tmp_path, package):
     names = ", ".join(package.__all__)

@@ -51,7 +51,6 @@ def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
         if not (colon and wanted.isidentifier()):
             source, wanted = entry, ""
         module = modules[source] = modules.get(source) or _import(source, sources)
-        import_lazy_names([module.__name__], complete)  # one of them may be a class to serve
         classes = [
             each
             for name, each in vars(module).items()
