@@ -86,10 +86,10 @@ def test_decimal_holds_infinity_as_the_refusal_advises():
 def test_failed_assert_is_quoted_and_a_stored_record_that_fails_it_can_be_corrected(cls):
     old = Table(Map[int, unchecked := make_dataclass(cls.__name__, [("row", int)])]).set(1, unchecked(0))
     table, cause = Table(Map[int, cls], old), r"does not match its annotation: `assert self.row > 0` failed in __post_"
-    with pytest.raises(TypeError, match=cause):
+    with pytest.raises(AssertionError, match=cause):
         table.object.put(2, table.object.rows[1])
     table(lambda it: setattr(it.rows[1], "row", 1))
-    with pytest.raises(TypeError, match=cause):
+    with pytest.raises(AssertionError, match=cause):
         table(lambda it: setattr(it.rows[1], "row", -1))
     assert table.object.rows[1] == cls(1)
 

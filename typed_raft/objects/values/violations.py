@@ -15,6 +15,9 @@ CHANGED: Final = "changed_by_validator"
 REJECTED: Final = "rejected_by_class"
 """The type of a violation that `__post_init__` or a validator of attrs has raised. Its input is the class's name."""
 
+ASSERTED: Final = "asserted_by_class"
+"""The same for a failed `assert`."""
+
 
 class Violation(NamedTuple):
     """One entry of `ValidationError.errors()`. With `is_hidden`, its input is left out of the message."""
