@@ -8,10 +8,11 @@ line of the changelog. The part `cpu` fails if a call takes over 1.2 times as lo
 
 import argparse
 import logging
-import os
 import sys
 import tempfile
 from collections import defaultdict
+from itertools import takewhile
+from operator import eq
 from pathlib import Path
 
 from tests.installed.environment import ROOT
@@ -26,7 +27,7 @@ from tests.side_by_side.releases import Release
 def _shown(old, new):
     """Return two values as text, from shortly before their first difference."""
     old, new = repr(old), repr(new)
-    start = max(0, len(os.path.commonprefix([old, new])) - 80)  # noqa: RUF071  # of characters
+    start = max(0, sum(1 for _ in takewhile(bool, map(eq, old, new))) - 80)
     return f"    old: {old[start : start + 400]}\n    new: {new[start : start + 400]}"
 
 

@@ -93,6 +93,20 @@ def _stored(hashes):
     return record, {name: entries for name, entries in data.items() if entries}
 
 
+def _is_same_record(old, new):
+    """Compare two schema records. The new one may list further defaults of a field that both list.
+
+    After a migration, release 2.1.0 notes a changed default only with the second write.
+    """
+    if old == new or None in (old, new):
+        return old == new
+    old, new = (msgspec.json.decode(each.encode("latin-1")) for each in (old, new))
+    for name, field in new.get("fields", {}).items():
+        former, defaults = old.get("fields", {}).get(name, {}).get("defaults", {}), field.get("defaults", {})
+        defaults |= {path: each for path, each in former.items() if {*each} < {*defaults.get(path, ())}}
+    return msgspec.json.encode(old) == msgspec.json.encode(new)
+
+
 def _play(history, classes, releases_at):
     """Yield each step's result, and what is stored after it. Every step has a newly started leader."""
     hashes, now = {}, _START
@@ -160,7 +174,7 @@ def differences(history, old, new):
                 yield Difference(aspect, first[0], second[0], run, label, traits)
             elif first[2] != second[2]:
                 yield Difference("other stored values", first[2], second[2], run, label, traits)
-            elif first[1] != second[1]:
+            elif not _is_same_record(first[1], second[1]):
                 yield Difference("other schema record", first[1], second[1], run, label, traits)
             if first[2] != second[2]:
                 break

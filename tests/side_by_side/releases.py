@@ -1,6 +1,7 @@
 """Two source trees in one process. Each has its own modules, and only one's are in `sys.modules` at a time."""
 
 import importlib
+import math
 import sys
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,6 +19,8 @@ class Release:
         with self.active():
             self.api = importlib.import_module("typed_raft")
             self.schema_of = importlib.import_module("typed_raft.objects.replicated").schema_of
+            # Otherwise the machine's load decides how many commands `migrate_object` takes.
+            importlib.import_module("typed_raft.objects.execution.migrating")._BATCH_S = math.inf
         assert Path(self.api.__file__).is_relative_to(folder)
 
     def _take_modules(self):

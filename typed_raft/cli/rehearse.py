@@ -104,12 +104,14 @@ def main(arguments: list[str]) -> int:
             sys.stdout.write("Plan: no stored value changes.\n")
         for each in rehearsal.refusals:
             what = counted(each.count, each.unit) + _REASONS[each.reason]
-            sys.stdout.write(as_line(f"{each.place}: {what}, for example in {each.key}") + "\n")
+            head = f"{'Warning: ' * each.is_warning}{each.place}: {what}, for example in {each.key}"
+            sys.stdout.write(as_line(head) + "\n")
             sys.stdout.write("".join(f"  {line}\n" for line in each.example.splitlines()) + "\n")
         read = f"{counted(rehearsal.values, 'value')} and {counted(rehearsal.timers, 'pending timer')}"
-        verdict = counted(len(rehearsal.refusals), "refusal") if rehearsal.refusals else "no refusals"
+        count = sum(not each.is_warning for each in rehearsal.refusals)
+        verdict = counted(count, "refusal") if count else "no refusals"
         sys.stdout.write(f"Read {read} of {counted(rehearsal.objects, 'object')}, up to entry {moment}: {verdict}.\n")
-        return int(bool(rehearsal.refusals))
+        return int(bool(count))
 
     return exit_code_of(do, ClusterError, BackupError, ObjectError)
 
@@ -153,7 +155,9 @@ def _parser() -> argparse.ArgumentParser:
         epilog="The command runs your migrations, validators and __post_init__ methods in its own process, but calls "
         f"no method of a replicated object. {S3_HELP} Exit code: 1 if the new code would refuse something or lacks a "
         "stored class, or if a Convert migration has no former_default and some records lack the field that it "
-        "converts; 2 if the check failed or found no objects. The plan does not affect the exit code.",
+        "converts; 2 if the check failed or found no objects. A skipped record, or a value that only cannot be "
+        "overwritten, is a warning if an earlier deployment has caused it. The plan and warnings do not affect the "
+        "exit code.",
     )
     parser.add_argument(
         "address",

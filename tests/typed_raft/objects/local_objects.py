@@ -84,9 +84,11 @@ class _Stored:
         return iter(self._hashes.get(field, {}).items())
 
 
-def rehearsal_of(shop):
+def rehearsal_of(shop, *others):
     """Do what `typed-raft rehearse` does, with the class and the data of a local object."""
-    (rehearsal := Rehearsal({"Any": type(shop)})).read("object:Any:local", _Stored(shop))
+    rehearsal = Rehearsal({"Any": type(shop)})
+    for each in shop, *others:
+        rehearsal.read("object:Any:local", _Stored(each))
     return rehearsal
 
 

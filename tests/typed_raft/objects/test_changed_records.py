@@ -166,6 +166,27 @@ def test_value_counts_as_data_once_the_default_has_changed():
             pay(old, key)
 
 
+def test_changed_default_counts_from_the_first_write_after_a_migration():
+    def keep(state: str) -> str:
+        return state
+
+    options = {"migrations": [Convert("rows.*.state", keep, affects=[])]}
+    old = Table(Map[int, first := order(frozen=False)]).set(1, first("held"))
+    Table(Map[int, second := order("web", frozen=False)], old).set(2, second("held"))
+    Table(Map[int, third := order("app", frozen=False)], old, options=options).set(3, third("held", "web"))
+    with pytest.raises(ObjectError, match="could lose"):
+        pay(Table(Map[int, first], old, options=options), 3)
+
+
+def test_older_class_is_not_told_first_to_convert_a_recursive_record_of_a_union():
+    task = make_dataclass("Task", [("steps", list)])
+    task.__annotations__["steps"] = list[task]
+    new = Table(Map[int, task | Refund], Table(Map[int, task]).set(1, task([]))).set(2, task([task([])]))
+    with pytest.raises(ObjectError, match=r"add the union's other classes.*upgrade the node.*for good, add Convert"):
+        Table(Map[int, task], new).object.rows[2]
+    assert Table(Map[int, task | Refund], new).object.rows[2] == task([task([])])
+
+
 def test_reading_leaves_a_named_tuple_as_the_older_class_needs_it():
     class First(NamedTuple):
         state: str

@@ -272,6 +272,58 @@ def test_replacement_is_refused_exactly_if_a_command_cannot_make_it(kind, option
         assert not advice
 
 
+def warnings(*objects):
+    return [(each.reason, each.is_warning) for each in rehearsal_of(*objects).refusals]
+
+
+def test_deleted_field_fails_only_the_deployment_that_deletes_it():
+    short, bare = record(total=int), record()
+    old, dormant = holding(Order, Order(1, 5)), holding(Order, Order(1, 5))
+    new, do = shop(old, rows=Map[int, short])
+    assert warnings(new) == [("replace", False)]
+    do(lambda it: it.rows.update({1: short(2)}))
+    assert warnings(new) == [("replace", True)]
+    later = shop(dormant, rows=Map[int, short], note=(str, ""))[0]
+    assert (warnings(later), warnings(later, new)) == ([("replace", False)], [("replace", True)])
+    assert warnings(deployed(new, bare)) == [("replace", False)]
+
+
+def test_higher_version_says_that_a_field_was_deleted_on_purpose():
+    old, short = holding(list[Order], [Order(1, 5)]), record(total=int)
+    assert warnings(deployed(old, list[short])) == [("replace", False)]
+    new, do = shop(old, rows=Map[int, list[short]], version=2)
+    assert warnings(new) == [("replace", True)]
+    do(lambda it: it.rows[0].append(short(2)))
+    assert warnings(shop(new, rows=Map[int, list[short]], note=(str, ""), version=2)[0]) == [("replace", True)]
+    assert warnings(deployed(new, list[record()], version=2)) == [("replace", False)]
+
+
+def test_rollback_that_lacks_a_field_is_a_warning():
+    longer = record(total=int, fee=int, vat=(int, 19))
+    new = shop(holding(Order, Order(1, 5)), rows=Map[int, longer])[1](lambda it: it.rows.update({1: longer(1, 1, 7)}))
+    assert warnings(deployed(new, Order)) == [("replace", True)]
+
+
+def test_value_that_no_command_can_even_read_and_save_is_never_a_warning():
+    old = holding(set[Order], {Order(1, 5)})
+    new = deployed(old, set[record(total=int)], converting("rows.*.*.total", int, int, abs), version=2)
+    assert warnings(new) == [("replace", False)]
+    with pytest.raises(ObjectError, match="could lose"):
+        new.migrate_object()
+
+
+def test_convert_that_skips_records_fails_only_the_deployment_that_adds_it():
+    kind, step = record(total=int, fee=int, tip=(int, 0)), converting("rows.*.tip", int, int, abs)
+    dormant = deployed(holding(Order, Order(1, 0)), kind, step)
+    new, do = shop(holding(Order, Order(1, 0)), step, rows=Map[int, kind])
+    assert warnings(dormant, new) == [("default", False)]
+    do(lambda it: it.rows.update({1: kind(1, 1)}))
+    assert warnings(dormant, new) == [("default", True)]
+    assert warnings(deployed(new, kind, step, converting("rows.*.tip", int, int, abs))) == [("default", False)]
+    required = record(total=int, fee=int, tip=int)
+    assert warnings(deployed(new, required, step)) == [("read", False), ("default", True)]
+
+
 def test_values_that_violate_a_new_constraint_are_only_counted():
     old = holding(list[Order], [Order(0, 5), Order(1, 5)], [Order(-1, 5)])
     rehearsal = rehearsal_of(deployed(old, list[record(total=PositiveInt, fee=int)]))

@@ -100,6 +100,41 @@ def test_each_refusal_is_listed_once_until_its_advice_is_followed_and_nothing_is
     assert (same.returncode, same.stdout.splitlines()[0]) == (0, "Plan: no stored value changes.")
 
 
+APPENDING = """
+from dataclasses import dataclass
+from typed_raft import Replicated, command
+
+@dataclass
+class Line:
+    fax: str = ""
+
+class Log(Replicated):
+    lines: list[Line] = []
+
+    @command
+    def add(self) -> None:
+        self.lines.append(Line())
+"""
+
+
+def test_warning_does_not_affect_the_exit_code(tmp_path):
+    deleted = APPENDING.replace('fax: str = ""', "pass")
+    marked = deleted.replace("Log(Replicated", "Log(Replicated, version=2")
+    for name, text in {"old": APPENDING, "deleted": deleted, "marked": marked}.items():
+        (tmp_path / f"{name}.py").write_text(text)
+    with (
+        LocalCluster(1, options=["--objects", str(tmp_path / "old.py")]) as cluster,
+        typed_raft.connect(cluster.addresses) as store,
+    ):
+        store.execute_command("OCALL", "object:Log:main", "add", "[]")
+        failed, passed = (
+            run("rehearse", cluster.addresses[0], "--objects", each, cwd=tmp_path) for each in ("deleted", "marked")
+        )
+    assert (failed.returncode, "\nLog.lines: 1 value cannot be replaced" in failed.stdout) == (1, True)
+    assert (passed.returncode, "\nWarning: Log.lines: 1 value cannot be replaced" in passed.stdout) == (0, True)
+    assert passed.stdout.endswith(": no refusals.\n")
+
+
 def test_code_that_cannot_be_imported_is_a_failure_of_the_check(tmp_path):
     (tmp_path / "shop.py").write_text("1 / 0")
     failed = run("rehearse", tmp_path / "backup.db", "--objects", tmp_path / "shop.py")

@@ -66,6 +66,14 @@ class Entry:
             make_room_for(self.text.encode("latin-1"))
 
 
+def _may_have_unknown(loaded: Loaded, placement: Placement) -> bool:
+    """Return False if a value certainly has no field that only another version of its class declares."""
+    stored = loaded.stored
+    if placement.undeclared and any(name.encode() in stored for name in placement.undeclared):
+        return True
+    return stored != loaded.known and bool(added_keys(msgspec.json.decode(stored), msgspec.json.decode(loaded.known)))
+
+
 class Entries:
     """The entries of one object for the duration of one call. `ahead` has those that were read in advance."""
 
@@ -73,6 +81,7 @@ class Entries:
     """The savepoint of the innermost running command that has one."""
     kept_violations: Sequence[Violation] = ()
     """The violations of constraints that `writes` has found in the last invalid value."""
+    _is_rehearsal = False
 
     def __init__(
         self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
@@ -192,6 +201,7 @@ class Entries:
 
     def rehearse(self, placement: Placement, name: str, text: str | None) -> Entry:
         """Read one stored entry and its key, as a command would that uses no other."""
+        self._is_rehearsal = True
         if (keys := placement.field.keys) is not None:
             keys.key_of(name)
         hash_ = self.plain if keys is None else self._hash(placement.slot)
@@ -221,6 +231,8 @@ class Entries:
         return entry.must_save
 
     def _collect_unknown(self, entry: Entry, loaded: Loaded) -> None:
+        if self._is_rehearsal and not _may_have_unknown(loaded, entry.placement):  # it reads no other value
+            return
         if self._unknown is None:
             self._unknown = UnknownFields()
         entry.may_inherit = True

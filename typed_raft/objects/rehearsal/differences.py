@@ -1,6 +1,5 @@
 """The differences between two forms of one value's JSON, by the paths that migrations use."""
 
-from collections.abc import Iterator
 from itertools import starmap
 from typing import Final
 
@@ -64,8 +63,9 @@ class Comparison:
         ):
             return False
         for key in before | after:
-            if key not in _MARKS:
-                self.compare(f"{path}.{key}", before.get(key, ABSENT), between.get(key, ABSENT), after.get(key, ABSENT))
+            old, new = before.get(key, ABSENT), after.get(key, ABSENT)
+            if (old != new or type(old) is not type(new) or type(old) in _CONTAINERS) and key not in _MARKS:
+                self.compare(f"{path}.{key}", old, between.get(key, ABSENT), new)
         return True
 
     def _compare_dicts(self, path: str, before: Json, between: Json, after: Json) -> None:
@@ -103,8 +103,10 @@ def _is_same(one: Json, other: Json) -> bool:
         return False
     if not isinstance(one, _CONTAINERS):
         return isinstance(one, bool) == isinstance(other, bool)
+    if msgspec.json.encode(one) == msgspec.json.encode(other):
+        return True
     pairs = ((each, other[key]) for key, each in one.items()) if isinstance(one, dict) else zip(one, other, strict=True)
-    return msgspec.json.encode(one) == msgspec.json.encode(other) or all(starmap(_is_same, pairs))
+    return all(starmap(_is_same, pairs))
 
 
 def _unordered(part: Json) -> str:
@@ -119,18 +121,3 @@ def _leaves(part: Json) -> list[str]:
     if isinstance(part, dict | list):
         return [leaf for each in (part.values() if isinstance(part, dict) else part) for leaf in _leaves(each)]
     return [repr(part)]
-
-
-def taken(before: Json, after: Json, new_name: str) -> Iterator[Json]:
-    """Yield the value of each field that a `Remove`, or a `Rename` to `new_name`, has taken from its record."""
-    if before == after:
-        return
-    if isinstance(before, dict) and isinstance(after, dict):
-        for key, each in before.items():
-            if key not in after:
-                yield each
-            if isinstance(each, _CONTAINERS):
-                yield from taken(each, after.get(key, after.get(new_name)), new_name)
-    elif isinstance(before, list) and isinstance(after, list):
-        for old, new in zip(before, after, strict=False):
-            yield from taken(old, new, new_name)

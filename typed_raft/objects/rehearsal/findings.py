@@ -1,12 +1,12 @@
 """The effects of a deployment on one stored value, found in what the reader has made of it."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import cache
+from typing import override
 
 import msgspec
 
-from typed_raft.objects.rehearsal.differences import Comparison, taken
+from typed_raft.objects.rehearsal.differences import Comparison
 from typed_raft.objects.rehearsal.effects import ABSENT, Finding, Kind
 from typed_raft.objects.rehearsal.masking import marking_secrets
 from typed_raft.objects.timers import ReadArguments
@@ -25,11 +25,14 @@ def _changes_in(
     name: str, graph: Graph, key: str | None, changes: Sequence[Change], forms: Sequence[bytes]
 ) -> list[Finding]:
     """Compare the `forms` of a value, or of a Map's entry: as stored, after the `changes`, and as read."""
-    before, between, after = (msgspec.json.decode(each) for each in forms)
+    before, between, after = map(msgspec.json.decode, forms)
     comparison = Comparison(name, graph)
     before = before if key is None else {key: before}
     for change in changes:
-        before = _with_new_names(name, change, before, comparison.found)
+        try:
+            before = _with_new_names(name, change, before, comparison.found)
+        except ValueError:  # it needs the result of an earlier `Convert`, whose comparison then includes it
+            return _changes_in(name, graph, key, [each for each in changes if each is not change], forms)
     comparison.compare("" if key is None else f".{EACH}", before if key is None else before[key], between, after)
     return comparison.found
 
@@ -65,21 +68,32 @@ def _graph_of(codec: Codec) -> Graph:
     return Graph(shapes.shape_of(codec.type))
 
 
+class _Watched(Change):
+    """A `Rename` or `Remove` that collects the values which it takes from their records."""
+
+    taken_values: list[Json]
+
+    @override
+    def _move(self, parent: Json, name: str) -> Json:
+        if isinstance(parent, dict) and name in parent:
+            self.taken_values.append(parent[name])
+        return super()._move(parent, name)
+
+
 def _with_new_names(name: str, change: Change, value: Json, found: list[Finding]) -> Json:
-    """Apply a change unless it is a `Convert`, so that each field is compared with its successor."""
-    step = change.migration._step
-    path = (
-        name + step.path if step.path.startswith(".") else step.path
-    )  # one that was moved to an argument has no field
-    with suppress(ValueError):  # it needs the result of an earlier `Convert`, whose comparison then includes it
-        for retag in change.retags:
-            retag.apply(value)
-        if not isinstance(change.migration, Convert):
-            changed = change._replace(retags=()).apply(msgspec.json.decode(msgspec.json.encode(value)))
-            renamed = Finding(path, Kind.RENAMED, detail=step.new_name)
-            parts = taken(value, changed, step.new_name)
-            found += (renamed if step.new_name else Finding(path, Kind.DROPPED, each) for each in parts)
-            return changed
+    """Apply a change unless it is a `Convert`, so that each field is compared with its successor. Raises ValueError."""
+    for retag in change.retags:
+        retag.apply(value)
+    if isinstance(change.migration, Convert):
+        return value
+    step, watched = change.migration._step, _Watched._make(change)
+    taken = watched.taken_values = []
+    value = watched._changed(value)
+    path = name + step.path if step.path[:1] == "." else step.path  # one that was moved to an argument has no field
+    if not step.new_name:
+        found += [Finding(path, Kind.DROPPED, each) for each in taken]
+    elif taken:
+        found.append(Finding(path, Kind.RENAMED, detail=step.new_name, times=len(taken)))
     return value
 
 

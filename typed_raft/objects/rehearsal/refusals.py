@@ -1,13 +1,27 @@
-"""The errors of a trial, grouped by their type and place."""
+"""The errors of a trial, grouped by their type and place.
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+A value that cannot be replaced does no harm if no method replaces it, and a skipped record may have the right default.
+Only the author knows. So these are mere warnings if the change that causes them has been deployed before. One object
+can show that for its whole class, since the others may not have been written since.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from traceback import walk_tb
-from typing import Final
+from typing import Final, TypeAlias
+
+from typed_raft.objects.versions.schema_record import Past
 
 _KINDS_MAX: Final = 20
 """Maximum number of refusals that are listed for one field or method. The last one also counts all further kinds."""
+
+Cause: TypeAlias = int | tuple[str, str] | None
+"""The number of a migration; or the slot of a changed field, with the name that its records have lost or ''.
+
+None stands for a problem that is never a mere warning.
+"""
 
 
 class Reason(StrEnum):
@@ -29,6 +43,8 @@ class Refusal:
     key: str
     example: str
     count: int = 0
+    causes: set[Cause] = field(default_factory=set)
+    is_warning: bool = False
 
 
 class Refusals:
@@ -36,16 +52,34 @@ class Refusals:
 
     def __init__(self) -> None:
         self._found: Final[dict[str, dict[object, Refusal]]] = {}
+        self._deployed: Final = defaultdict[str, set[Cause]](set)
+        """The changes that each class has had before this deployment."""
+        self._unchanged: Final = set[str]()
+        """The classes that have been deployed with their present fields and migrations."""
 
     def __iter__(self) -> Iterator[Refusal]:
-        return (each for place in sorted(self._found) for each in self._found[place].values())
+        found = (each for place in sorted(self._found) for each in self._found[place].values())
+        return (replace(each, is_warning=self._is_warning(each)) for each in found)
 
-    def add(self, first: Refusal, error: BaseException | None = None) -> None:
+    def _is_warning(self, refusal: Refusal) -> bool:
+        label = refusal.place.partition(".")[0]
+        new = refusal.causes - self._deployed[label]
+        return all(isinstance(each, tuple) and label in self._unchanged for each in new)
+
+    def note_past(self, label: str, past: Past) -> None:
+        """Take what one object shows about the earlier deployments of its class."""
+        self._deployed[label].update(range(1, past.migrations + 1), past.deleted)
+        if past.has_class:
+            self._unchanged.add(label)
+
+    def add(self, first: Refusal, error: BaseException | None = None, causes: Iterable[Cause] = (None,)) -> None:
         """Count a refusal with those whose `error` has the same origin, or list it as the `first` of a new kind."""
         found, kind = self._found.setdefault(first.place, {}), (first.unit, first.reason, *_origin_of(error))
         if len(found) < _KINDS_MAX:
             found.setdefault(kind, first)
-        found.get(kind, next(reversed(found.values()))).count += 1
+        listed = found.get(kind) or next(reversed(found.values()))
+        listed.count += 1
+        listed.causes.update(causes)
 
 
 def _origin_of(error: BaseException | None) -> Iterator[object]:

@@ -17,7 +17,7 @@ from typed_raft.objects.execution.state import State
 from typed_raft.objects.rehearsal.effects import ABSENT, Effect, Effects, Finding, Kind
 from typed_raft.objects.rehearsal.findings import changes_in_field, changes_in_timer, violations_in, violations_of_key
 from typed_raft.objects.rehearsal.masking import marking_secrets, without_secrets
-from typed_raft.objects.rehearsal.refusals import Reason, Refusal, Refusals
+from typed_raft.objects.rehearsal.refusals import Cause, Reason, Refusal, Refusals
 from typed_raft.objects.rehearsal.stored import Calls, StoredObject
 from typed_raft.objects.replicated import Replicated, schema_of
 from typed_raft.objects.timers import ReadArguments, predict
@@ -26,7 +26,7 @@ from typed_raft.objects.values.json_types import EACH
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.changes import Change
 from typed_raft.objects.versions.schema import Schema
-from typed_raft.objects.versions.schema_record import Move, Placement, split_stamp
+from typed_raft.objects.versions.schema_record import Move, Past, Placement, split_stamp
 from typed_raft.objects.versions.skips import Skip, noting_skips
 from typed_raft.objects.versions.stored_values import convert, load_entries
 from util.latin1 import to_text
@@ -52,7 +52,7 @@ class Rehearsal:
 
     @property
     def refusals(self) -> list[Refusal]:
-        """The refusals so far, by their places."""
+        """The refusals so far, by their places. They include the warnings."""
         return list(self._refusals)
 
     def read(self, key: str, stored: StoredObject) -> None:
@@ -75,10 +75,14 @@ class _Trial:
     def __init__(self, rehearsal: Rehearsal, schema: Schema, key: str, calls: Calls) -> None:
         self._rehearsal, self._schema, self._key, self._calls = rehearsal, schema, key, calls
         self._stored: Final = calls.stored
+        self._past = Past(0, 0, False, set())
 
     def run(self) -> None:
         with suppress(ObjectError):  # each field has the same error
-            for move in self._calls.state().plan.moves:
+            plan = self._calls.state().plan
+            self._past = plan.past
+            self._rehearsal._refusals.note_past(self._schema.label, self._past)
+            for move in plan.moves:
                 self._note_move(move)
         for field in self._schema.fields:
             try:
@@ -97,23 +101,34 @@ class _Trial:
         if not text:
             found = changes_in_timer(method, self._schema.methods[method], bytes(record.arguments), read)
             self._note(None, found, "timer")
-        if not self._refuse_skips(skips, "timer") and text:
+        if not self._refuse_skips(skips, "timer", has_failed=bool(text)) and text:
             self._refuse(method, "timer", Reason.READ, cause, text)
 
     def _note(self, entry: str | None, found: Iterable[Finding], unit: str = "value") -> None:
         for each in found:
             self._rehearsal._effects.add(self._schema.label, self._key, entry, unit, each)
 
-    def _refuse(self, path: str, unit: str, reason: Reason, error: Exception | None, text: str = "") -> None:
+    def _refuse(
+        self,
+        path: str,
+        unit: str,
+        reason: Reason,
+        error: Exception | None,
+        text: str = "",
+        *,
+        causes: Iterable[Cause] = (None,),
+    ) -> None:
         text = without_secrets(text or str(error), error, self._schema)
         first = Refusal(f"{self._schema.label}.{path}", unit, reason, to_text(self._key), text)
-        self._rehearsal._refusals.add(first, error)
+        self._rehearsal._refusals.add(first, error, causes)
 
-    def _refuse_skips(self, skips: set[Skip], unit: str) -> bool:
-        """Count the first skip of each path. Return True if there is one: then an error may only be its consequence."""
+    def _refuse_skips(self, skips: set[Skip], unit: str, *, has_failed: bool = False) -> bool:
+        """Count the first skip of each path. Return True if one is new: then an error may only be its consequence."""
+        is_new = any(each.number > self._past.migrations for each in skips)
         for path, skip in {each.path: each for each in sorted(skips, reverse=True)}.items():
-            self._refuse(path, unit, Reason.DEFAULT, None, skip.advice)
-        return bool(skips)
+            causes = [None] if has_failed and is_new else [each.number for each in skips if each.path == path]
+            self._refuse(path, unit, Reason.DEFAULT, None, skip.advice, causes=causes)
+        return is_new
 
     def _note_move(self, move: Move) -> None:
         """Count the values of a field of the class that is renamed, removed or no longer declared."""
@@ -162,7 +177,7 @@ class _Trial:
             try:
                 entry = state.rehearse(placement, name, text)
             except (ObjectError, TypeError) as error:
-                if not self._refuse_skips(skips, "value"):
+                if not self._refuse_skips(skips, "value", has_failed=True):
                     self._refuse(field.name, "value", Reason.READ, error)
                 return
         stopwatch.stop()
@@ -171,27 +186,43 @@ class _Trial:
         loaded, codec = entry.loaded, entry.codec
         assert loaded is not None
         changes: Sequence[Change] = ()
+        found: Sequence[Finding] = ()
         if text is None:
             filled = Finding(field.name, Kind.FILLED, after=msgspec.Raw(loaded.known))
             self._note(None, marking_secrets([filled], field.values, (), in_map=False))
         else:
             stamp, original = split_stamp(text.encode("latin-1"))
             if (changes := placement.reading(stamp).changes) or original != loaded.known:
-                self._note(key, changes_in_field(field, key, changes, (original, loaded.stored, loaded.known)))
+                found = list(changes_in_field(field, key, changes, (original, loaded.stored, loaded.known)))
+                self._note(key, found)
             if stopwatch.is_slow(changes, original, key):
                 self._note(key, [Finding(field.name if key is None else f"{field.name}.{EACH}", Kind.SLOW)])
         if entry.must_save or codec.traits.records or codec.traits.may_be_deep or codec.has_constraints:
-            self._try_replacement(state, entry)
+            self._try_replacement(state, entry, found)
         if state.kept_violations:
             self._note(key, violations_in(field, state.kept_violations, loaded.known, changes))
         if field.keys is not None and field.keys.has_constraints:
             self._note(key, violations_of_key(field, name))
 
-    def _try_replacement(self, state: State, entry: Entry) -> None:
+    def _try_replacement(self, state: State, entry: Entry, found: Iterable[Finding]) -> None:
         try:
             state.rehearse_replacement(entry, constructor_defaults(entry.codec.type))
         except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
-            self._refuse(entry.placement.field.name, "value", Reason.REPLACE, error)
+            causes = self._causes(entry, found, is_loss=isinstance(error, ObjectError))
+            self._refuse(entry.placement.field.name, "value", Reason.REPLACE, error, causes=causes)
+
+    def _causes(self, entry: Entry, found: Iterable[Finding], *, is_loss: bool) -> Sequence[Cause]:
+        """Return why a value cannot be replaced. A higher `version` says that its fields were deleted on purpose."""
+        if entry.must_save or not is_loss:  # a command that only reads it may fail too
+            try:
+                (state := self._calls.state()).rehearse(entry.placement, entry.name, entry.text)
+                state.writes()
+            except Exception:  # noqa: BLE001  # as above
+                return [None]
+        if is_loss and self._schema.rank[1] > self._past.version:
+            return []
+        names = [each.path.rpartition(".")[2] for each in found if is_loss and each.kind is Kind.HIDDEN]
+        return [(entry.placement.slot, name) for name in names or [""]]
 
 
 class _Stopwatch:
