@@ -31,10 +31,22 @@ MOVED: Final[Mapping[str, str]] = {
 }
 """The internal modules that have moved since `PREVIOUS`: a pattern of the former name, and its replacement."""
 
-CORRECTED: Final[Mapping[str, str]] = {}
+CORRECTED: Final[Mapping[str, str]] = {
+    "test_only_a_command_with_a_timeout_blocks": "the internal function `may_block` has become a method",
+}
 """The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
 
-ADAPTED: Final[Sequence[tuple[str, str, str]]] = ()
+ADAPTED: Final[Sequence[tuple[str, str, str]]] = (
+    ("typed_raft/objects/local_objects.py", "objects.rehearsal import", "objects.rehearsal.trial import"),
+    ("typed_raft/objects/test_loading.py", "cannot be stored as it is", "cannot be stored as"),
+    ("typed_raft/objects/test_rules.py", "nan would be read back as None", "nan at `price` is not finite"),
+    ("typed_raft/objects/test_rehearse.py", 're.fullmatch(r"Read 307', 're.search(r"Read 307'),
+    ("conversations/tasks.py", "import PLACES", "import PLACES_MAX as PLACES"),
+    ("conversations/tasks.py", "places.PLACES", "places.PLACES_MAX"),
+    ("typed_raft/client/test_places.py", '"PLACES"', '"PLACES_MAX"'),
+    ("typed_raft/client/test_places.py", "Places, may_block", "Places"),
+    ("typed_raft/client/test_places.py", "Places()", "Places(2, 2, 0, bool)"),
+)
 """The changes that keep tests running: a file in the `tests` of `PREVIOUS`, its text, and the replacement."""
 
 
