@@ -90,8 +90,6 @@ class Attachment:
         self._identity: ClusterIdentity | None = None
         """The cluster of the current node, if it has told."""
         self._needs_info = False
-        self._surveyed: Final[dict[str, list[SocketAddress]]] = {}
-        """By cluster ID, the addresses that have shown no conflict with it during the present attempt at a node."""
         self._replacements: int | None = None
         """The number of replacements of the cluster when this connection first had a node."""
 
@@ -162,10 +160,9 @@ class Attachment:
         address = self.link.address
         assert address is not None
         if identity := self._identity:
-            surveyed = self._surveyed.get(identity.id, [])
-            if others := [each for each in self.nodes.to_survey(address, identity, members) if each not in surveyed]:
+            if others := self.nodes.to_survey(address, identity, members):
                 raise _SurveyError(identity, others)
-            if objection := self.nodes.admit(address, identity, surveyed):
+            if objection := self.nodes.admit(address, identity):
                 raise NodeLostError("refused", objection)
         self.check_not_replaced()
 
@@ -296,8 +293,6 @@ class Attachment:
                 except GapError as error:
                     gap = error
                     self.detach()
-                finally:
-                    self._surveyed.clear()
             if gap is not None:
                 raise OutageError(f"{MISSED}: {gap}")
             if all(isinstance(self._reasons.get(each), UntrustedReason) for each in self.nodes.addresses):
@@ -317,7 +312,6 @@ class Attachment:
                     if conflict := self.nodes.note_survey(other, found, survey.identity):
                         self._reasons[address] = conflict
                         raise NodeLostError("refused", conflict) from None
-                self._surveyed.setdefault(survey.identity.id, []).extend(survey.others)
             self.begin_outage()
 
     def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:

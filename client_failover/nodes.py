@@ -64,6 +64,10 @@ class NodeList:
         self.witnesses: Final = Witnesses()
         self._surveyed: Final[dict[SocketAddress, str]] = {}
         """The cluster ID at an address; empty if it did not tell, or does not count."""
+        self._cleared: Final[dict[str, set[SocketAddress]]] = {}
+        """By the ID of a copy, the addresses that have shown no conflict with it. They are kept from one request to the
+        next, because a request's time limit may be too short to ask them all.
+        """
         self._silent_at: Final[dict[SocketAddress, float]] = {}
         self.may_need_login = True
         """False if the latest connection without a login was served."""
@@ -93,12 +97,13 @@ class NodeList:
         """Return the addresses to ask for their cluster, before that of the node at `address` is adopted.
 
         For the first cluster there are usually none, because the node lists all given ones among its `members`. Before
-        a switch to a copy, all are asked anew: another client may have switched to a copy that has started meanwhile.
+        a switch to a copy, all are asked: another client may have switched to a copy that has started meanwhile.
         """
         if self.cluster.id:
             may_switch = identity.id != self.cluster.id and not self._objection(identity)
             is_due = may_switch and self._are_all_others(address, self._failed_since_contact)
-            return [each for each in self.addresses if each != address] if is_due else []
+            known = {address, *self._cleared.get(identity.id, ())}
+            return [each for each in self.addresses if each not in known] if is_due else []
         known = {address, *_parse(members)}
         return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
 
@@ -112,7 +117,9 @@ class NodeList:
         counts = found and (found.serves if found.cluster.is_related_to(expected) else not self.cluster.id)
         seen = self._surveyed[other] = found.cluster.id if found and counts else ""
         if seen in {"", expected.id}:
+            self._cleared.setdefault(expected.id, set()).add(other)
             return ""
+        self._cleared.clear()
         self.note_sightings((found, Sighting(expected, serves=True)))
         return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {seen[:8]}"
 
@@ -130,21 +137,23 @@ class NodeList:
     def _are_all_others(self, address: SocketAddress, others: Collection[SocketAddress]) -> bool:
         return {address, *others}.issuperset(self.addresses)
 
-    def admit(self, address: SocketAddress, identity: ClusterIdentity, surveyed: Collection[SocketAddress] = ()) -> str:
+    def admit(self, address: SocketAddress, identity: ClusterIdentity) -> str:
         """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
 
         A restored copy may run beside the original, or beside another copy. So it is adopted only after all other
-        addresses have failed, and have been `surveyed` without a conflict since the node was seen to serve.
+        addresses have failed, and have been surveyed without a conflict since the node was seen to serve.
         """
         cluster = self.cluster
         if objection := self._objection(identity):
             return objection
         if cluster.id not in {"", identity.id}:
             self._rivals.note_serving(identity.id)
-            if not all(self._are_all_others(address, each) for each in (self._failed_since_contact, surveyed)):
+            cleared = self._cleared.get(identity.id, ())
+            if not all(self._are_all_others(address, each) for each in (self._failed_since_contact, cleared)):
                 return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
             self.current, self.leader = address, None
         self._failed_since_contact.clear()
+        self._cleared.clear()
         cluster.adopt(identity)
         self._rivals.note_own_serving(identity.id)
         return ""
@@ -179,6 +188,10 @@ class NodeList:
     def has_failed_recently(self, address: SocketAddress, now: float) -> bool:
         """Return True while a node is tried last."""
         return now < self._failed_at.get(address, -math.inf) + AVOID_S
+
+    def has_recent_failure(self, now: float) -> bool:
+        """Return True if any node has failed, or has refused a connection, within `AVOID_S`."""
+        return any(self.has_failed_recently(each, now) for each in self.addresses)
 
     def _ranked(self, now: float) -> list[SocketAddress]:
         def rank(address: SocketAddress) -> tuple[int, int]:

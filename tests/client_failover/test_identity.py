@@ -64,10 +64,10 @@ class World:
 
 
 class Connection:
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: World, timeout_s: float = 10) -> None:
         self.world, self.host, self.unsent, self.delivered = world, None, [], b""
         self.is_authenticated = self.is_closed = False
-        self.core = ResumableConnection(self, world.nodes, world.now, timeout_s=10)
+        self.core = ResumableConnection(self, world.nodes, world.now, timeout_s=timeout_s)
         world.connections.append(self)
 
     def connect(self, address) -> None:
@@ -109,8 +109,8 @@ class Connection:
         reply, self.delivered = self.delivered.decode().strip(), b""
         return reply
 
-    def call(self, line: str = "GET k") -> str:
-        self.core.submit([line.split()], self.world.now)
+    def call(self, line: str = "GET k", limit_s: float = math.inf) -> str:
+        self.core.submit([line.split()], self.world.now, limit_s)
         return self.finish()
 
 
@@ -250,6 +250,14 @@ def test_switch_to_a_copy_is_not_held_up_by_an_address_that_no_client_would_use_
     Connection(world).call()
     world.put(a=Node("B A"), b=other)
     assert Connection(world).call() == "+B"
+
+
+@pytest.mark.parametrize(("timeout_s", "limit_s"), [(1, math.inf), (10, 2)])
+def test_client_follows_a_copy_although_no_single_request_has_the_time_to_ask_all_lost_machines(timeout_s, limit_s):
+    world = World("abcde", **{host: Node("A", "a:1 b:1 c:1 d:1 e:1") for host in "abcde"})
+    Connection(world).call()
+    world.put(a=Node("B A", "a:1"), **dict.fromkeys("bcde", FROZEN))
+    assert [Connection(world, timeout_s).call(limit_s=limit_s) for _ in range(15)][-1] == "+B"
 
 
 def test_client_follows_a_copy_that_had_no_majority_while_its_cluster_served() -> None:

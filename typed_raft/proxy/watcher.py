@@ -254,7 +254,7 @@ class Watcher:
         for other, found in zip(others, await self._identities(others, SURVEY_S), strict=True):
             if conflict := self._nodes.note_survey(other, found, identity):
                 raise _UnfitError(conflict)
-        if objection := self._nodes.admit(address, identity, others):
+        if objection := self._nodes.admit(address, identity):
             raise _UnfitError(objection)
 
     def _say(self, subject: str, level: Level, event: str, text: str) -> None:
