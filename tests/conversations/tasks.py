@@ -162,7 +162,9 @@ class _Play:
         """True if there is no fault, but the cluster is busy for longer than the failover timeout."""
         if self._is_only_busy:
             self._options["failover_timeout_s"] = 1.0
-        self.own_places = own.choice((1, OWN_MAX))
+        self.own_places = min(own.choice((1, OWN_MAX)), self.places)
+        if self.own_places < min(self.places, OWN_MAX):
+            self._options["max_connections"] = 2 * PLACES_MAX
         self._writes: dict[bytes, _Write] = {}
         self._length = 0
         """The greatest length of the list that any task has seen."""
@@ -304,6 +306,7 @@ def play(seed: int) -> Result:
         stack.enter_context(patch("typed_raft.client.pools.ALONE_S", 0.1))
         stack.enter_context(patch("typed_raft.client.places.PLACES_MAX", game.places))
         stack.enter_context(patch("typed_raft.client.places.OWN_MAX", game.own_places))
+        stack.enter_context(patch("typed_raft.client.places.REQUESTS_PER_LOAN", 2))
         stack.enter_context(patch("typed_raft.client.places.SHRINK_S", 0.1))
         runner = stack.enter_context(asyncio.Runner(loop_factory=lambda: _StageLoop(game.stage.cluster)))
         runner.get_loop().set_exception_handler(lambda _, context: errors.append(context))

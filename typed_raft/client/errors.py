@@ -62,6 +62,11 @@ def is_outage(error: BaseException | None) -> bool:
     return isinstance(error, LostConnectionError) and error.is_outage
 
 
+def is_pool_full(error: redis.ConnectionError) -> bool:
+    """Return True if a pool's error is that of `max_connections`. Older versions of redis-py have no class for it."""
+    return type(error) in {redis.exceptions.MaxConnectionsError, redis.ConnectionError}
+
+
 def is_transient(error: BaseException) -> bool:
     """Return True for an error that a failover or a repair of the network can end."""
     if isinstance(error, redis.AuthenticationError | UntrustedNodesError):

@@ -33,6 +33,7 @@ from typed_raft.client.errors import (
     UntrustedNodesError,
 )
 from typed_raft.client.options import check_options
+from typed_raft.client.places import NO_MAX_CONNECTIONS
 from typed_raft.client.requests import Unpacked, unpack
 from typed_raft.client.runtime import log
 from typed_raft.client.tls import tls_of
@@ -138,7 +139,7 @@ class Cluster(NodeList):
         self.tls = tls_of(options) if is_tls else None
         host, port = self.current
         # Each waiter for a lock occupies a connection, so a full pool would stop the holder's renewals.
-        defaults = {"max_connections": 2**31, "socket_keepalive": True}
+        defaults = {"max_connections": NO_MAX_CONNECTIONS, "socket_keepalive": True}
         return {**defaults, **options, "nodes": self, "host": host, "port": port, "socket_timeout": None}
 
 

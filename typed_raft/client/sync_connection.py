@@ -16,7 +16,7 @@ import redis
 
 from client_failover.connection import REPLY_TIMEOUT_S
 from client_failover.nodes import SocketAddress
-from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
+from typed_raft.client.errors import NoNodeError, NoReplyError, is_pool_full, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
 from typed_raft.client.pools import POOL_OF
@@ -235,7 +235,7 @@ class _Pool(redis.ConnectionPool):
     def close_idle(self, kept: int) -> None:
         """Close the idle connections, except the `kept` ones that would be used next."""
         with self._lock:
-            for connection in self._available_connections[:-kept]:
+            for connection in self._available_connections[: -kept if kept > 0 else None]:
                 connection.disconnect()
 
     def make_connection(self) -> Any:
@@ -247,7 +247,14 @@ class _Pool(redis.ConnectionPool):
         return connection
 
     def get_connection(self, *arguments: Any, **options: Any) -> Any:
-        return take_stand_in(self) or super().get_connection(*arguments, **options)
+        pauses = self.calls.pauses_for_loans(time.monotonic)
+        while True:
+            try:
+                return take_stand_in(self) or super().get_connection(*arguments, **options)
+            except redis.ConnectionError as error:
+                if not (is_pool_full(error) and (pause_s := next(pauses, 0))):
+                    raise
+            time.sleep(pause_s)
 
     def release(self, connection: Any) -> None:
         if not isinstance(connection, StandIn):
