@@ -21,7 +21,7 @@ from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, MEMORY_FOR_READS_MAX, MEMORY_PER_BYTE_READ, TEXT_BYTES_MAX
-from kvstore.lua.instances import INSTANCES_BYTES_MAX, OWN_BYTES
+from kvstore.lua.instances import INSTANCES_BYTES_MAX, INTERPRETERS_MAX, OWN_BYTES
 from kvstore.lua.runner import TIME_LIMIT_MS
 from messages.attachments import LONG
 from messages.kvstore.sizes import PART_BYTES_MAX
@@ -181,7 +181,8 @@ DIFFERENCES: Final = {
         "limit](cluster-reference.md#the-memory-limit), which is higher by 10% or by 16 MB, whichever is more.",
         "Above the memory limit, a function or a `#!lua` script without `allow-oom` still runs. It can read and "
         "delete, but cannot add data.",
-        "`math.randomseed(n)` and the settings of `cjson` last only until the script ends, so set them in each script.",
+        "`math.randomseed(n)` lasts only until the script or function ends, so call it in each one. In `EVAL`, that "
+        "also applies to the settings of `cjson`.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
         "Functions have the same limits as scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
         "A function library keeps its Lua variables between calls, but only in the leader's memory, and [they can be "
@@ -221,9 +222,13 @@ or a counter must never repeat, keep it in a key, for example with `INCR`. The v
 - for a call that is retried because its node was lost, and again after that call;
 - after a call that is aborted or rolled back. The client may not notice a rollback, because the leader can undo a call
   and run it again. That can happen at a membership change, or if a slow call has delayed other clients' pops;
-- if the libraries use too much memory. Each library that has been called takes at least 350 kB, and may always use
-  1 MB. What it needs beyond that counts towards a [limit](#limits) that all libraries share. If they exceed that limit,
-  the leader resets the largest library, and logs `library.evicted`.
+- if the libraries use too much memory. Each library runs in its own Lua interpreter, up to a [limit](#limits) on their
+  number; further libraries share those interpreters. An interpreter may always use 1 MB. What it needs beyond that
+  counts towards a limit for all of them together. If they exceed that limit, the leader resets the libraries in the
+  largest interpreter, and logs `library.evicted`.
+
+The settings of `cjson` that a function changes apply to all functions of its library, until the variables are reset.
+They never affect other libraries or scripts. For settings that only one function uses, call `cjson.new()`.
 
 ### Omitted commands
 
@@ -366,8 +371,9 @@ def text() -> str:
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
         "Functions": FUNCTIONS_MAX,
         "Bytes of function libraries": LIBRARIES_BYTES_MAX,
-        "Bytes of memory that each library has for itself, between calls": OWN_BYTES,
-        "Bytes of further memory that all libraries share, between calls": INSTANCES_BYTES_MAX,
+        "Lua interpreters for function libraries": INTERPRETERS_MAX,
+        "Bytes of memory that each of those interpreters has for itself, between calls": OWN_BYTES,
+        "Bytes of further memory that they all share, between calls": INSTANCES_BYTES_MAX,
         "Bytes per function name, or first line of a library": FUNCTION_NAME_BYTES_MAX,
         "`CHANGES`: log entries kept": CHANGED_ENTRIES_MAX,
         "`CHANGES`: bytes kept": CHANGED_CHARACTERS_MAX,

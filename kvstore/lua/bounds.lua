@@ -175,11 +175,16 @@ function internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_exte
   watch()
 end
 
+local function collect()
+  collectgarbage()
+  kept = gcinfo()
+end
+internal.collect = collect
+
 function internal.finish() -- returns the reason for an abort, if any, and the steps used
   sethook()
   if gcinfo() > kept + max(LARGE_KB, internal.keeps_library and kept / 2 or 0) then
-    collectgarbage()
-    kept = gcinfo()
+    collect()
   end
   return stopped, used
 end

@@ -35,8 +35,8 @@ LIBRARIES: Final = (
     _mutant(
         name="library-forgets-its-variables",
         file="kvstore/lua/functions.lua",
-        right="kept or callbacks_of(chunk)",
-        wrong="callbacks_of(chunk)",
+        right="instances[digest] or {",
+        wrong="{",
         bug="Each call runs its library's code again.",
         shows="A counter in a variable never gets beyond 1.",
     ),

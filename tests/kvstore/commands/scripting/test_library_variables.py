@@ -111,6 +111,13 @@ def test_largest_library_is_evicted_at_the_memory_bound(monkeypatch) -> None:
     assert libraries.bytes == 0
 
 
+def test_large_arguments_cause_no_eviction() -> None:
+    store = Store()
+    store.load("n = n + 1 return args[1] or n", "local n = 0")
+    assert store("FCALL", "f", "0", *(each * 7_000_000 for each in "a\0\xff")).startswith("$7000000")
+    assert count(store) == 2
+
+
 def test_small_libraries_are_never_evicted(monkeypatch) -> None:
     monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 100_000)
     store = counter()
@@ -118,6 +125,39 @@ def test_small_libraries_are_never_evicted(monkeypatch) -> None:
         store.load(COUNT, "local n = 0", name=name, function=f"{name}_")
     for number in (1, 2):
         assert {store("FCALL", f"{name}_", "0") for name in "abcde"} == {f":{number}\r\n"}
+
+
+def test_libraries_that_share_an_interpreter_keep_their_own_variables(monkeypatch) -> None:
+    monkeypatch.setattr(instances, "INTERPRETERS_MAX", 1)
+    monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 5_000_000)
+    evicted = []
+    libraries = LibraryInstances(lambda digest, _: evicted.append(digest))
+    store = counter(ScriptRunner(libraries=libraries))
+    store.load("n = n + 1 text = ('x'):rep(args[1]) return n", "local n, text = 0", name="other", function="g")
+    assert [store("FCALL", "g", "0", "3000000") for _ in range(2)] == [":1\r\n", ":2\r\n"]
+    assert store("FCALL", "g", "0", "1000000000").startswith("-")
+    assert (count(store), store("FCALL", "g", "0", "1"), libraries.bytes, evicted) == (2, ":1\r\n", 0, [])
+    store("FCALL", "g", "0", "9000000")
+    assert (count(store), len(set(evicted)), libraries.bytes) == (1, 2, 0)
+
+
+def test_neither_many_libraries_nor_reloading_starts_more_interpreters() -> None:
+    libraries = LibraryInstances()
+    first = libraries.engine("a", "7")
+    libraries.discard(["a"])
+    assert libraries.engine("b", "7") is first
+    assert len({libraries.engine(str(number), "7") for number in range(100)}) == instances.INTERPRETERS_MAX
+
+
+def test_settings_of_cjson_last_as_long_as_the_variables_and_stay_in_their_library(monkeypatch) -> None:
+    monkeypatch.setattr(instances, "INTERPRETERS_MAX", 1)
+    store, precision = counter(), "return cjson.encode_number_precision()"
+    set_up = "if not ready then ready = cjson.encode_number_precision(args[1]) end"
+    store.load(f"if args[1] then {set_up} end {precision}", "local ready", name="other", function="g")
+    assert [store("FCALL", "g", "0", "3") for _ in range(3)] == [":3\r\n"] * 3
+    assert count(store, "assert(cjson.encode_number_precision() == 14)") == 2
+    assert store("EVAL", precision, "0") == store("FCALL", "g", "0", is_retry=True) == ":14\r\n"
+    assert store("FCALL", "g", "0") == ":14\r\n"
 
 
 @pytest.mark.parametrize("replayed_max", [0, 10**9])
@@ -145,7 +185,9 @@ def test_replay_evicts_where_the_trail_says_whatever_it_measures(monkeypatch, re
         "local f = coroutine.wrap(function() while 1 do coroutine.yield() end end) for i = 1, 3000 do f() end",
     ],
 )
-def test_work_of_a_call_does_not_depend_on_its_librarys_memory(code: str) -> None:
+def test_work_of_a_call_does_not_depend_on_its_librarys_memory(monkeypatch, code: str) -> None:
+    monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 10**8)
+
     def work(size: str) -> int:
         store = Store()
         store.load(f"if args[1] then text = ('x'):rep(args[1]) else {code} end return 0", "local text")
@@ -157,6 +199,7 @@ def test_work_of_a_call_does_not_depend_on_its_librarys_memory(code: str) -> Non
 
 
 def test_time_is_checked_more_often_while_a_library_holds_much_memory(monkeypatch) -> None:
+    monkeypatch.setattr(instances, "INSTANCES_BYTES_MAX", 10**8)
     store = Store(ScriptRunner(5000))
     store.load("for i = 1, 400 do end return #text", "local text = ('x'):rep(2e7)")
     store.load("for i = 1, 400 do end return 0", name="small", function="g")
