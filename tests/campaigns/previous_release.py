@@ -33,6 +33,10 @@ MOVED: Final[Mapping[str, str]] = {
 
 CORRECTED: Final[Mapping[str, str]] = {
     "test_only_a_command_with_a_timeout_blocks": "the internal function `may_block` has become a method",
+    "test_timeout_of_a_waiter_counts_from_the_latest_reply_to_another_request": "`Claim` takes other arguments",
+    "test_waiter_that_is_cancelled_as_it_gets_its_place_passes_it_on": "`Claim` takes other arguments",
+    "test_session_learns_whether_the_latest_request_has_popped_an_element": "the internal `Rest` is now `FastPath`",
+    "test_script_that_fails_only_now_and_then_still_shares": "the internal `Rest` is now `FastPath`",
 }
 """The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
 
@@ -41,11 +45,11 @@ ADAPTED: Final[Sequence[tuple[str, str, str]]] = (
     ("typed_raft/objects/test_loading.py", "cannot be stored as it is", "cannot be stored as"),
     ("typed_raft/objects/test_rules.py", "nan would be read back as None", "nan at `price` is not finite"),
     ("typed_raft/objects/test_rehearse.py", 're.fullmatch(r"Read 307', 're.search(r"Read 307'),
+    ("typed_raft/proxy/test_rest.py", "rest import UNCOUNTED_BYTES, Rest", "fast_path import UNCOUNTED_BYTES"),
     ("conversations/tasks.py", "import PLACES", "import PLACES_MAX as PLACES"),
     ("conversations/tasks.py", "places.PLACES", "places.PLACES_MAX"),
     ("typed_raft/client/test_places.py", '"PLACES"', '"PLACES_MAX"'),
     ("typed_raft/client/test_places.py", "Places, may_block", "Places"),
-    ("typed_raft/client/test_places.py", "Places()", "Places(2, 2, 0, bool)"),
 )
 """The changes that keep tests running: a file in the `tests` of `PREVIOUS`, its text, and the replacement."""
 
