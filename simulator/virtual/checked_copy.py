@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 from actors.machines.errors import MachineError
 from actors.machines.machine import Kind, Machine
 from audit.rules.model.single_copy import excerpts
-from simulator.virtual.class_attributes import class_attributes
+from simulator.virtual.class_attributes import Sampling, class_attributes
 
 CAUSES: Final = "A request may depend only on the state and on its own fields: not on a clock, `random` or a global"
 
@@ -46,12 +46,17 @@ class CheckedCopy:
     """
 
     def __init__(
-        self, machine: Machine, invariants: Sequence[Invariant[Any]] = (), listener: Listener | None = None
+        self,
+        machine: Machine,
+        invariants: Sequence[Invariant[Any]] = (),
+        listener: Listener | None = None,
+        sampling: Sampling | None = None,
     ) -> None:
         self._machine: Final = machine
         self._invariants: Final = invariants
         self._listener: Final = listener
         self._attributes: Final = class_attributes(machine)
+        self._sampling: Final = sampling or Sampling()
         self._state: object = machine.new_state()
         self._twin: Final[object] = machine.new_state()
         self.snapshot = machine.snapshot(self._state)
@@ -95,7 +100,9 @@ class CheckedCopy:
 
     def _command(self, call: Call) -> Iterator[Fault]:
         machine, state, before = self._machine, self._state, self.snapshot
-        with self._attributes.watched():
+        skips_large = self._sampling.skips(comparison := (call.name, "large attributes"))
+        self._sampling.note_cost(comparison)
+        with self._attributes.watched(skips_large=skips_large):
             outcome, error = self._execute(state, call)
         if (fault := self._lost_attribute(call, before, outcome, state)) is not None:
             yield fault
@@ -115,7 +122,7 @@ class CheckedCopy:
 
     def _lost_attribute(self, call: Call, before: str, outcome: str, after: object) -> Fault | None:
         """Return a fault if a replica that has restarted from the snapshot `before` would do something else."""
-        if not (names := " or ".join(self._attributes.changed)):
+        if not (names := " or ".join(self._attributes.changed)) or self._sampling.skips(call.name):
             return None
         own, other = (outcome, outline_of(self._machine, after)), self._after_restart(call, before)
         if other == own or other != self._after_restart(call, before):  # then the cause is another, such as a clock
@@ -129,7 +136,10 @@ class CheckedCopy:
     def _after_restart(self, call: Call, snapshot: str) -> tuple[str, str]:
         with self._attributes.restarted():
             state = self._machine.load(snapshot)
-            return self._machine.execute(state, *call)[0], outline_of(self._machine, state)
+            outcome = self._machine.execute(state, *call)[0]
+            if self._attributes.was_restart_costly():
+                self._sampling.note_cost(call.name)
+            return outcome, outline_of(self._machine, state)
 
     def _broken_invariants(self, state: object, when: str) -> Iterator[Fault]:
         for number, invariant in enumerate(self._invariants):

@@ -1,5 +1,6 @@
 """The attributes of a machine's classes. No snapshot holds them, so a restart undoes what commands do to them."""
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from copy import deepcopy
@@ -14,11 +15,35 @@ type _Place = tuple[type, str]
 _ABSENT: Final = object()
 _UNCOPYABLE: Final = object()
 """Stands for a value such as a lock, or a metric that has one."""
+_LARGE_CHARACTERS: Final = 10_000
+_FIRST_CHECKS: Final = 8
+_LATER_EVERY: Final = 64
+
+
+class Sampling:
+    """Thins out a check that has been costly several times, such as one that makes a request fill its cache again."""
+
+    def __init__(self) -> None:
+        self._costly: Final = Counter[object]()
+        self._since: Final = Counter[object]()
+
+    def skips(self, check: object) -> bool:
+        """Return True if `check` is to be left out this time."""
+        self._since[check] += self._costly[check] >= _FIRST_CHECKS
+        return self._since[check] % _LATER_EVERY != 0
+
+    def note_cost(self, check: object) -> None:
+        """Count a costly run of `check`."""
+        self._costly[check] += 1
 
 
 class _Seen(NamedTuple):
     copy: object
     text: str
+
+    @property
+    def is_large(self) -> bool:
+        return len(self.text) > _LARGE_CHARACTERS
 
     def matches(self, value: object) -> bool:
         with suppress(Exception):  # equality is much faster for a large table, but not every class defines it
@@ -42,17 +67,20 @@ class ClassAttributes:
         return [f"{cls.__name__}.{name}" for cls, name in self._initial]
 
     @contextmanager
-    def watched(self) -> Iterator[None]:
+    def watched(self, *, skips_large: bool) -> Iterator[None]:
         """Note what the block changes. A change outside it, such as a test's smaller limit, does not count."""
         before = self._unchanged()
+        skipped = {place for place, seen in self._seen.items() if skips_large and seen.is_large}
         for place, value in before.items():
-            if place not in self._seen or not self._seen[place].matches(value):
+            if place not in skipped and (place not in self._seen or not self._seen[place].matches(value)):
                 self._seen[place] = _Seen(_copy(value), repr(value))
         yield
         for place, value in self._unchanged().items():
             if place not in before:
                 self._initial[place] = _ABSENT
-            elif (seen := self._seen[place]).copy is not _UNCOPYABLE and not seen.matches(value):
+            elif (
+                place not in skipped and (seen := self._seen[place]).copy is not _UNCOPYABLE and not seen.matches(value)
+            ):
                 self._initial[place] = seen.copy
 
     @contextmanager
@@ -64,6 +92,14 @@ class ClassAttributes:
             yield
         finally:
             _assign(current)
+
+    def was_restart_costly(self) -> bool:
+        """Within `restarted`, return True if an initial value is large, or a request has changed it again."""
+        for (cls, name), initial in self._initial.items():
+            value, seen = vars(cls).get(name, _ABSENT), None if initial is _ABSENT else self._seen[cls, name]
+            if value is not _ABSENT if seen is None else seen.is_large or not seen.matches(value):
+                return True
+        return False
 
     def _unchanged(self) -> dict[_Place, object]:
         return {

@@ -15,6 +15,7 @@ from messages.state_machine import Read
 from messages.wire import MachineQuery
 from simulator.clients.requests import Content, machine_content
 from simulator.virtual.checked_copy import CAUSES, Call, CheckedCopy, Fault, Invariant, Listener, outline_of
+from simulator.virtual.class_attributes import Sampling
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 
@@ -33,12 +34,13 @@ class UserMachine:
         invariants: Sequence[Invariant[Any]] = (),
         draw: Callable[[str], Call] | None = None,
         listener: Listener | None = None,
+        sampling: Sampling | None = None,
     ) -> None:
         self.machine: Final = machine
         self.draw: Final[Callable[[], Content] | None] = draw and (lambda: machine_content(*draw(self._copy.snapshot)))
         self.failure: tuple[Fault, list[Call]] | None = None
         """The fault that the single copy has shown by itself, with the requests that lead to it."""
-        self._copy: Final[CheckedCopy] = CheckedCopy(machine, invariants, listener)
+        self._copy: Final[CheckedCopy] = CheckedCopy(machine, invariants, listener, sampling)
         self._deduplication: Final = Deduplication()
         self._log: Final[list[LoggedWrite | None]] = []
         self._commands: Final[dict[int, Call]] = {}

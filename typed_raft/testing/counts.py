@@ -47,12 +47,14 @@ class Tally:
         self.exploration: Final = Exploration({name: RequestCounts() for name in machine.requests})
         self._package: Final = machine.cls.__module__.partition(".")[0]
         self._examples: Final[dict[str, str]] = {}
+        self.has_command_succeeded = False
 
     def add(self, call: Call, refusal: ValueError | None) -> None:
         """Count one execution."""
         counts = self.exploration.requests[call.name]
         if refusal is None:
             counts.succeeded += 1
+            self.has_command_succeeded |= call.kind == "command"
             return
         counts.refused += 1
         if (line := self._line(refusal)) is not None:

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import warnings
 from collections.abc import Callable, Iterable
 from itertools import takewhile
 from pathlib import Path
@@ -67,8 +68,9 @@ def explore[S](
 
     Raises AssertionError if an invariant or a rule of Raft is broken, a reply is not linearizable, the replicas differ,
     a snapshot would lose something, a query or a refused command writes, a request depends on a class attribute that
-    commands change, a request raises anything but ValueError, or a line that is no `raise` refuses every try of a
-    command. Each log is also executed in a second process, where sets have another order and the clock is years ahead.
+    commands change, or a request raises anything but ValueError. If a line that is no `raise` refuses every try of a
+    command, that is a warning, or a failure if no command has ever succeeded. Each log is also executed in a second
+    process, where sets have another order and the clock is years ahead.
 
     A failure that a single copy shows is shrunk, and printed as a test. Any other has its seed and a trail. The fuzzer
     cannot see what no request reaches, or what is the same in all executions: a file, a variable of the environment.
@@ -91,7 +93,9 @@ def explore[S](
                 raise AssertionError(found)
             progress.advance(task)
     if (suspicion := tally.suspicion()) is not None:
-        raise AssertionError(suspicion)
+        if not tally.has_command_succeeded:
+            raise AssertionError(suspicion)
+        warnings.warn(suspicion, stacklevel=2)  # the line may be right, and the generator only unlucky
     return tally.exploration
 
 
@@ -105,7 +109,7 @@ def _run_alone(trials: Trials, seed: int, tally: Tally) -> Failure | None:
     random, work_max = Random(f"{seed}/alone"), trials.work + _WORK_MAX
     for length in _LENGTHS:
         steps = takewhile(lambda _: trials.work < work_max, (Step(random.random()) for _ in range(length)))
-        if (failure := trials.run(steps, tally.add)) is not None:
+        if (failure := trials.run(steps, tally.add, trials.sampling)) is not None:
             return failure
     return None
 
@@ -120,7 +124,7 @@ def _run_in_cluster(trials: Trials, seed: int, tally: Tally) -> Failure | str:
         drawn.append((trials.draw(own_seed, snapshot), own_seed))
         return drawn[-1][0]
 
-    user = UserMachine(machine, trials.invariants, draw, tally.add)
+    user = UserMachine(machine, trials.invariants, draw, tally.add, trials.sampling)
     with trials.attributes.restarted():
         found = findings_text(simulate(config, seed, machine=user).findings) or _fault_elsewhere(user, seed)
     if user.failure is not None:

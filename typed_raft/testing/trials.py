@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from actors.machines.machine import Machine
 from simulator.virtual.checked_copy import Call, CheckedCopy, Fault, Invariant, Listener
-from simulator.virtual.class_attributes import class_attributes
+from simulator.virtual.class_attributes import Sampling, class_attributes
 
 _REQUEST_WORK: Final = 2_000
 
@@ -36,6 +36,8 @@ class Trials:
         self.machine: Final = machine
         self.invariants: Final = invariants
         self.attributes: Final = class_attributes(machine)
+        self.sampling: Final = Sampling()
+        """Shared by the runs of the search. Those that shrink a failure have their own, as the pasted test will."""
         self.work = 0
         """A measure of the time spent, which is the same on every computer: roughly the bytes of JSON handled."""
         self._generator: Final = generator
@@ -46,13 +48,15 @@ class Trials:
         state = (self.machine.load(snapshot),) if self._takes_state else ()
         return Call(*self.machine.encode(self._generator(Random(seed), *state)))
 
-    def run(self, steps: Iterable[Step], listener: Listener | None = None) -> Failure | None:
+    def run(
+        self, steps: Iterable[Step], listener: Listener | None = None, sampling: Sampling | None = None
+    ) -> Failure | None:
         """Execute `steps` from the initial state up to the first fault. Leave out those that have changed nothing."""
         with self.attributes.restarted():
-            return self._run(steps, listener)
+            return self._run(steps, listener, sampling)
 
-    def _run(self, steps: Iterable[Step], listener: Listener | None) -> Failure | None:
-        copy, kept = CheckedCopy(self.machine, self.invariants, listener), list[Step]()
+    def _run(self, steps: Iterable[Step], listener: Listener | None, sampling: Sampling | None) -> Failure | None:
+        copy, kept = CheckedCopy(self.machine, self.invariants, listener, sampling), list[Step]()
         if (fault := copy.check_start()) is not None:
             return Failure(fault, [])
         for seed, given in steps:
