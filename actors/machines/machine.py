@@ -207,7 +207,7 @@ def _reading_for(cls: type, digest: str) -> Reading | None:
 
 @cache
 def _machine_of(cls: type, stored: str) -> Machine:
-    if stored and isinstance(cls, type) and (reading := _reading_for(cls, stored)) is not None:
+    if stored and is_dataclass(cls) and (reading := _reading_for(cls, stored)) is not None:
         return Machine(cls, reading)
     try:
         return Machine(cls)

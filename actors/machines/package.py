@@ -25,7 +25,7 @@ def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
     texts = {name: _text(path) for name, path in modules.items()}
     while known < (known := len(states) + len(requests)):
         for name, path in modules.items():
-            if not any(each.encode() in texts[name] for each in states | requests):
+            if not _may_matter(texts[name], methods, states, requests):
                 continue
             nodes = list(ast.walk(tree_of(path)))
             for names in states, requests:
@@ -37,6 +37,15 @@ def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
                 if any(each.decorator_list or each.bases for each in defined):  # or else none is a dataclass
                     found.add(name)
     return sorted(found)
+
+
+def _may_matter(text: bytes, methods: Collection[str], states: set[str], requests: set[str]) -> bool:
+    """Return False if a module can define neither a request nor an alias. That spares parsing a large package."""
+    for name in (each for each in states | requests if each.encode() in text):
+        use = rf"def\s+({'|'.join(methods)})\b" if name in states else rf"class\s[^(\n]*\([^)]*{name}(?!\w)"
+        if re.search(rf"{use}|{name}\s+as\b|=[\s(]*\S*{name}(?![\w(])".encode(), text):
+            return True
+    return False
 
 
 def _modules_beside(module: str) -> Iterator[tuple[str, Path]]:

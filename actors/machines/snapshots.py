@@ -11,7 +11,7 @@ from base64 import b64decode, b64encode
 from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import is_dataclass
+from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from enum import Enum
 from functools import partial
@@ -22,7 +22,7 @@ from msgspec import convert, json
 from actors.machines.code import Code
 from actors.machines.columns import INT_BITS_MAX, field_names, is_frozen
 from actors.machines.errors import MachineError
-from actors.machines.shapes import AS_TEXT, require_equality, shapes_of
+from actors.machines.shapes import AS_TEXT, Shape, require_equality, shapes_of
 from actors.machines.values import Codec, described, has_json, require_fields, without_json
 
 type _Path = tuple[_Path | None, str, object]
@@ -49,8 +49,7 @@ class Snapshots:
         self._root: Final[_Path] = (None, "{}", cls.__name__)
         self._plain: Final = Codec(cls, cls.__name__, code)
         self._classes: Final = {self._name(each): each for each in _declared(self._plain.classes, code)}
-        has_union = any(len(each.classes) > 1 for each in self._plain.shape.reached())
-        self._json_tells_classes: Final = not (has_union or any(map(code.subclasses, self._plain.classes)))
+        self._json_tells_classes: Final = _differ_in_fields(self._plain.shape, code)
 
     def dump(self, state: object, *, checks_annotations: bool) -> str:
         """Return the JSON from which `load` restores `state` exactly."""
@@ -182,6 +181,19 @@ def _declared(annotated: list[type], code: Code) -> list[type]:
                 more += [each for shape in field.reached() for each in (*shape.classes, *shape.enums)]
         found.extend(each for each in dict.fromkeys(more) if each not in found)
     return found
+
+
+def _differ_in_fields(state: Shape, code: Code) -> bool:
+    """Return whether the dataclasses that may stand in one place of a state always have different fields."""
+    shapes = state.reached()
+    for shape in shapes:  # the list grows
+        rivals = {*shape.classes, *(each for cls in shape.classes for each in code.subclasses(cls))}
+        if len({frozenset(each.name for each in fields(cls) if each.init) for cls in rivals}) < len(rivals):
+            return False
+        for cls in rivals:
+            with suppress(MachineError):  # a subclass that is never stored may have any field
+                shapes += [each for field in shapes_of(cls).values() for each in field.reached() if each not in shapes]
+    return True
 
 
 def _as_list(value: object) -> list[object]:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from actors.machine_state import require_fit
+from actors.machines.code import parsed
 from actors.machines.errors import MachineError
 from actors.machines.machine import machine_from
 from messages.entry import Write
@@ -56,6 +57,8 @@ def load(tmp_path, monkeypatch):
         {"commands": "import typing\nif typing.TYPE_CHECKING:\n    " + IMPORT + PLACE},
         {"commands": "from __future__ import annotations\nif False:\n    " + IMPORT + PLACE},
         {"__init__": IMPORT + PLACE},
+        {"commands": "from . import Buch\n" + PLACE.replace("Book", "Buch"), "__init__": IMPORT + "Buch = Book\n"},
+        {"commands": "from . import Buch\n" + PLACE.replace("Book", "Buch"), "__init__": IMPORT[:-1] + " as Buch\n"},
     ],
 )
 def test_request_is_found_in_any_module_of_the_package(load, modules) -> None:
@@ -183,3 +186,20 @@ def test_requests_use_a_changed_default_context_if_the_modules_set_no_other(load
     monkeypatch.setattr(DefaultContext, "prec", 7)
     machine = load(book=book)
     assert machine.execute(machine.new_state(), "command", "Place", "{}")[0] == '{"result":7}'
+
+
+def test_module_that_only_uses_the_state_is_not_parsed(load, monkeypatch) -> None:
+    read = []
+    monkeypatch.setattr("actors.machines.package.parsed", lambda path: read.append(path.stem) or parsed(path))
+    load(commands=IMPORT + PLACE, web=IMPORT + "book = Book()\ndef show(book: Book): ...\n")
+    assert "commands" in read
+    assert "web" not in read
+
+
+@pytest.mark.parametrize(("body", "is_plain"), [("price: int", True), ("pass", False)])
+def test_subclass_slows_the_outline_only_if_json_does_not_tell_it_apart(load, body, is_plain) -> None:
+    orders = f"@dataclass\nclass Order: ...\n@dataclass\nclass Limit(Order):\n    {body}\n"
+    machine = load(book=HEAD + orders + BOOK.replace("int = 0", "Order | None = None") + PLACE)
+    limit = sys.modules["börse.book"].Limit(*[1] * is_plain)
+    assert (machine.outline(machine.cls(limit)) == '{"orders":{"price":1}}') == is_plain
+    assert machine.outline(machine.cls(limit)) != machine.outline(machine.cls(sys.modules["börse.book"].Order()))
