@@ -94,7 +94,7 @@ def _stored(hashes):
 
 
 def _is_same_record(old, new):
-    """Compare two schema records. The new one may list further defaults of a field that both list.
+    """Compare two schema records. The new one may list one further default of a field for each stamp.
 
     After a migration, release 2.1.0 notes a changed default only with the second write.
     """
@@ -103,7 +103,10 @@ def _is_same_record(old, new):
     old, new = (msgspec.json.decode(each.encode("latin-1")) for each in (old, new))
     for name, field in new.get("fields", {}).items():
         former, defaults = old.get("fields", {}).get(name, {}).get("defaults", {}), field.get("defaults", {})
-        defaults |= {path: each for path, each in former.items() if {*each} < {*defaults.get(path, ())}}
+        stamps = field.get("shapes", {}).keys() - {""}
+        for path, each in former.items():
+            if {*each} < {*defaults.get(path, ())} and len(defaults[path]) - len(each) <= len(stamps):
+                defaults[path] = each
     return msgspec.json.encode(old) == msgspec.json.encode(new)
 
 
