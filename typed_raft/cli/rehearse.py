@@ -155,9 +155,10 @@ def _parser() -> argparse.ArgumentParser:
         epilog="The command runs your migrations, validators and __post_init__ methods in its own process, but calls "
         f"no method of a replicated object. {S3_HELP} Exit code: 1 if the new code would refuse something or lacks a "
         "stored class, or if a Convert migration has no former_default and some records lack the field that it "
-        "converts; 2 if the check failed or found no objects. A skipped record, or a value that only cannot be "
-        "overwritten, is a warning if an earlier deployment has caused it. The plan and warnings do not affect the "
-        "exit code.",
+        "converts; 2 if the check failed or found no objects. A skipped record is only a warning if that Convert is "
+        "already deployed. So is a deleted field that keeps values from being overwritten, if the deletion is already "
+        "deployed, is a rollback, or comes with a higher version of the class. The plan and warnings do not affect "
+        "the exit code.",
     )
     parser.add_argument(
         "address",

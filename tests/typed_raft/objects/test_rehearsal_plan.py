@@ -288,6 +288,31 @@ def test_deleted_field_fails_only_the_deployment_that_deletes_it():
     assert warnings(deployed(new, bare)) == [("replace", False)]
 
 
+@pytest.mark.parametrize("is_renamed", [False, True])
+def test_deployed_change_does_not_excuse_a_new_deletion_of_the_same_name(is_renamed):
+    first = record("Address", note=str)
+    address = record("Address", **{"hint": (str, "")} if is_renamed else {})
+    steps = [Rename("rows.*.to.note", "hint")] * is_renamed
+    oldest, order = record(to=first, note=str), record(to=address, note=str)
+    new, do = shop(holding(oldest, oldest(first("a"), "b")), *steps, rows=Map[int, order], version=2)
+    do(lambda it: it.rows.update({1: order(address(), "c")}))
+    assert warnings(new) == []
+    assert warnings(deployed(new, record(to=address), *steps, version=2)) == [("replace", False)]
+
+
+def test_deployed_deletion_stays_a_warning_after_its_record_has_joined_a_union():
+    short = record(total=int)
+    new, do = shop(holding(list[Order], [Order(1, 5)]), rows=Map[int, list[short]])
+    do(lambda it: it.rows[0].append(short(2)))
+    assert warnings(deployed(new, list[short | Card])) == [("replace", True)]
+
+
+def test_new_default_that_cannot_be_stored_is_never_a_warning():
+    valid = record(total=int, fee=int, note=(str, ""))
+    new = shop(holding(Order, Order(1, 5)), rows=Map[int, valid])[1](lambda it: it.rows.update({1: valid(1, 1)}))
+    assert warnings(deployed(new, record(total=int, fee=int, note=(str, None)))) == [("replace", False)]
+
+
 def test_higher_version_says_that_a_field_was_deleted_on_purpose():
     old, short = holding(list[Order], [Order(1, 5)]), record(total=int)
     assert warnings(deployed(old, list[short])) == [("replace", False)]

@@ -18,7 +18,7 @@ _KINDS_MAX: Final = 20
 """Maximum number of refusals that are listed for one field or method. The last one also counts all further kinds."""
 
 Cause: TypeAlias = int | tuple[str, str] | None
-"""The number of a migration; or the slot of a changed field, with the name that its records have lost or ''.
+"""The number of a migration; or the slot of a changed field, with a path that its records have lost or ''.
 
 None stands for a problem that is never a mere warning.
 """

@@ -208,21 +208,21 @@ class _Trial:
         try:
             state.rehearse_replacement(entry, constructor_defaults(entry.codec.type))
         except Exception as error:  # noqa: BLE001  # a validator or a record's class may raise anything
-            causes = self._causes(entry, found, is_loss=isinstance(error, ObjectError))
+            causes = self._causes(entry, found) if isinstance(error, ObjectError) else [None]
             self._refuse(entry.placement.field.name, "value", Reason.REPLACE, error, causes=causes)
 
-    def _causes(self, entry: Entry, found: Iterable[Finding], *, is_loss: bool) -> Sequence[Cause]:
-        """Return why a value cannot be replaced. A higher `version` says that its fields were deleted on purpose."""
-        if entry.must_save or not is_loss:  # a command that only reads it may fail too
+    def _causes(self, entry: Entry, found: Iterable[Finding]) -> Sequence[Cause]:
+        """Return the fields that a replacement could lose. A higher `version` marks their deletion as intended."""
+        if entry.must_save:  # a command that only reads it may fail too
             try:
                 (state := self._calls.state()).rehearse(entry.placement, entry.name, entry.text)
                 state.writes()
             except Exception:  # noqa: BLE001  # as above
                 return [None]
-        if is_loss and self._schema.rank[1] > self._past.version:
+        if self._schema.rank[1] > self._past.version:
             return []
-        names = [each.path.rpartition(".")[2] for each in found if is_loss and each.kind is Kind.HIDDEN]
-        return [(entry.placement.slot, name) for name in names or [""]]
+        names = {each.path.rpartition(".")[2] for each in found if each.kind is Kind.HIDDEN}
+        return [(entry.placement.slot, path) for path in entry.placement.undeclared_paths(names) or [""]]
 
 
 class _Stopwatch:
