@@ -88,19 +88,9 @@ def test_timer_with_a_class_that_the_code_lacks_is_refused_and_runs_after_the_ne
 
 
 def test_timer_never_gives_its_record_to_another_class_of_a_union():
-    (old := till(Charge | Twin, Charge).local()).book(1, Twin(1))
-    old.note_later(Charge(5))
+    (old := ledger(Charge).local()).book_later(1, Charge(5))
     with pytest.raises(ObjectError, match="class Charge, which the union lacks"):
-        till(Charge | Twin, Twin | record("Note", "text")).local(data_of=old).advance_time(60)
-
-
-def test_timer_runs_after_its_class_was_renamed_as_it_joined_a_union_if_its_keys_fit_one_class():
-    (old := till(int, Charge).local()).note_later(Charge(5))
-    with pytest.raises(ObjectError, match="differs between the timer and the leader"):
-        till(int, Twin | Wider).local(data_of=old).advance_time(60)
-    (old := till(int, Charge).local()).note_later(Charge(5))
-    (new := till(int, Twin | record("Note", "text")).local(data_of=old)).advance_time(60)
-    assert new.noted == repr(Twin(5))
+        ledger(Twin | record("Note", "text")).local(data_of=old).advance_time(60)
 
 
 @pytest.mark.parametrize(("other", "runs"), [(Twin, False), (Wider, False), (record("Note", "text"), True)])
