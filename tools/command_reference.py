@@ -224,8 +224,9 @@ or a counter must never repeat, keep it in a key, for example with `INCR`. The v
   and run it again. That can happen at a membership change, or if a slow call has delayed other clients' pops;
 - if the libraries use too much memory. Each library runs in its own Lua interpreter, up to a [limit](#limits) on their
   number; further libraries share those interpreters. An interpreter may always use 1 MB. What it needs beyond that
-  counts towards a limit for all of them together. If they exceed that limit, the leader resets the libraries in the
-  largest interpreter, and logs `library.evicted`.
+  counts towards a limit for all of them together. When they exceed that limit by a quarter, the leader collects their
+  garbage. If they then still exceed the limit, it resets the libraries in the largest interpreter, and logs
+  `library.evicted`.
 
 The settings of `cjson` that a function changes apply to all functions of its library, until the variables are reset.
 They never affect other libraries or scripts. For settings that only one function uses, call `cjson.new()`.

@@ -18,11 +18,14 @@ from kvstore.lua.engine import Engine
 INTERPRETERS_MAX: Final = 32
 
 INSTANCES_BYTES_MAX: Final = 16 * 2**20
-"""Maximum memory in bytes of all interpreters between calls, with their garbage, beyond `OWN_BYTES` for each.
+"""Maximum memory in bytes that all interpreters can rely on between calls, beyond `OWN_BYTES` for each.
 
 It is low because a cache that only grows stays near it. Such a cache also slows down each call: the time is checked
 more often, and Lua 5.1 hashes only some characters of a long string, so that similar strings collide.
 """
+
+_COLLECT_AT: Final = 1.25
+"""The multiple of that maximum at which garbage is collected. At 1, libraries near it would collect in each call."""
 
 OWN_BYTES: Final = 1_000_000
 """The memory that each interpreter has for itself. The instances in one that needs no more are never evicted."""
@@ -51,21 +54,29 @@ class LibraryInstances:
             self._engines[digest] = min(self._sizes, key=counts.__getitem__)
         return self._engines[digest]
 
-    def measure(self, digest: str) -> None:
-        """Note an interpreter's size after a call, and evict the largest ones while all together are too large."""
-        self._note_size(self._engines[digest])
-        while self.bytes > INSTANCES_BYTES_MAX:
-            largest = max(self._sizes, key=self._sizes.__getitem__)
-            size = self._sizes[largest]
-            largest.collect_garbage()  # such as a call's large arguments and reply
-            if self._note_size(largest) > size // 2:  # to spare it would need another collection soon
-                self.evict([each for each, engine in self._engines.items() if engine is largest], size + OWN_BYTES)
+    def measure(self, digest: str) -> list[tuple[str, int]]:
+        """Note an interpreter's size after a call. Return the instances to evict, with the sizes of their interpreters.
 
-    def evict(self, digests: Sequence[str], size: int) -> None:
-        """Discard the instances of an interpreter of `size` bytes for lack of memory, and report that."""
-        for digest in digests:
+        They are those of the largest interpreters, while all together are too large.
+        """
+        self._note_size(self._engines[digest])
+        if self.bytes <= INSTANCES_BYTES_MAX * _COLLECT_AT:
+            return []
+        for engine in [engine for engine, size in self._sizes.items() if size]:
+            engine.collect_garbage()  # such as large arguments and replies, for which no library may be evicted
+            self._note_size(engine)
+        excess, evicted = self.bytes - INSTANCES_BYTES_MAX, list[tuple[str, int]]()
+        for largest, size in Counter(self._sizes).most_common():
+            if excess > 0:
+                evicted += [(each, size + OWN_BYTES) for each, engine in self._engines.items() if engine is largest]
+                excess -= size
+        return evicted
+
+    def evict(self, evicted: Sequence[tuple[str, int]]) -> None:
+        """Discard instances for lack of memory, and report each with the size of its interpreter."""
+        for digest, size in evicted:
             self._on_eviction(digest, size)
-        self.discard(digests)
+        self.discard(digest for digest, _ in evicted)
 
     def discard(self, digests: Iterable[str]) -> None:
         """Discard the instances of these libraries, if they have any."""

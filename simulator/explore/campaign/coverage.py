@@ -10,7 +10,7 @@ from simulator.explore.campaign.coverage_source import ANYTHING, Branch
 _PROTOCOL: Final = "needs a validly sealed message that violates the protocol"
 
 UNREACHABLE: Final[Mapping[str, str]] = {
-    "library.evicted": "needs hundreds of megabytes in the variables of function libraries",
+    "library.evicted": "needs more than 16 MiB in the variables of function libraries",
     "command.failed": "needs a bug in a command, which would be a finding",
     "datagram.rejected: oversize": "no socket delivers such a large datagram",
     "datagram.unsent": "logged only by real ports, which virtual time replaces",

@@ -104,17 +104,29 @@ def test_largest_library_is_evicted_at_the_memory_bound(monkeypatch) -> None:
     for number in range(2, 100):
         sizes.append(int(store("FCALL", "g", "0")[1:]))
         assert count(store) == number
-        assert libraries.bytes <= 5_000_000
-    assert 20 < max(sizes) < 60
+        assert libraries.bytes <= 6_250_000
+    assert 55 < max(sizes) < 70
     assert sizes[1:].count(1) == len(evicted) > 0
     store("FUNCTION", "FLUSH")
     assert libraries.bytes == 0
 
 
-def test_large_arguments_cause_no_eviction() -> None:
+@pytest.mark.parametrize("kept", [0, 16_000_000])
+def test_large_arguments_cause_no_eviction(kept: int) -> None:
     store = Store()
-    store.load("n = n + 1 return args[1] or n", "local n = 0")
+    store.load("n = n + 1 return args[1] or text and n", f"local n, text = 0, ('x'):rep({kept})")
+    assert count(store) == 1
     assert store("FCALL", "f", "0", *(each * 7_000_000 for each in "a\0\xff")).startswith("$7000000")
+    assert count(store) == 3
+
+
+def test_garbage_of_other_libraries_causes_no_eviction() -> None:
+    store = Store()
+    store.load("n = n + 1 return text and n", "local n, text = 0, ('x'):rep(2.5e6)")
+    assert count(store) == 1
+    for number in range(25):
+        store.load("return 0", name=f"other{number}", function=f"g{number}")
+        assert store("FCALL", f"g{number}", "0", "x" * 1_800_000) == ":0\r\n"
     assert count(store) == 2
 
 
@@ -174,6 +186,14 @@ def test_replay_evicts_where_the_trail_says_whatever_it_measures(monkeypatch, re
     assert 1 < real.count(1) < 10
     replay = ReplayedSupervisor([timed for *_, timed in recorded], lambda *call: replayed.append(call))
     assert (sizes(replay, replayed_max), replayed) == (real, recorded)
+
+
+@pytest.mark.parametrize("supervisor", [Supervisor(), ReplayedSupervisor([], lambda *_: None)])
+def test_replay_has_no_more_memory_than_the_leader_after_large_arguments(supervisor: Supervisor) -> None:
+    store = counter(ScriptRunner(None, supervisor))
+    assert count(store, "", *(each * 8_000_000 for each in "abc")) == 2
+    reply = store("FCALL", "f", "0", "local x, t = ('x'):rep(1e6), {} for i = 1, 72 do t[i] = x .. i end")
+    assert "exceeded its memory limit" in reply
 
 
 @pytest.mark.parametrize(
