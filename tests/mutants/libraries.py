@@ -40,4 +40,20 @@ LIBRARIES: Final = (
         bug="Each call runs its library's code again.",
         shows="A counter in a variable never gets beyond 1.",
     ),
+    _mutant(
+        name="library-resets-its-whole-interpreter",
+        file="kvstore/lua/functions.lua",
+        right="instances[digest] = nil",
+        wrong="instances = {}",
+        bug="The reset of a library also resets those that share its interpreter.",
+        shows="A counter in a variable begins anew after another library's aborted call.",
+    ),
+    _mutant(
+        name="library-leaves-its-json-settings",
+        file="kvstore/lua/sandbox.lua",
+        right="    json_settings[name] = nil\n",
+        wrong="",
+        bug="The settings of cjson stay in the interpreter after a call.",
+        shows="The first call of a library finds the settings of the interpreter's previous call.",
+    ),
 )
