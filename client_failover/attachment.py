@@ -160,7 +160,7 @@ class Attachment:
         address = self.link.address
         assert address is not None
         if identity := self._identity:
-            if others := self.nodes.to_survey(address, identity, members):
+            if others := self.nodes.to_survey(address, identity, members, self.link.now):
                 raise _SurveyError(identity, others)
             if objection := self.nodes.admit(address, identity):
                 raise NodeLostError("refused", objection)
@@ -307,11 +307,13 @@ class Attachment:
             try:
                 return (yield from self._restore(silence_s))
             except _SurveyError as survey:
+                began_at = self.link.now
                 for other in survey.others:
                     found = yield from self._ask_identity(other)
-                    if conflict := self.nodes.note_survey(other, found, survey.identity):
+                    if conflict := self.nodes.note_survey(other, found, survey.identity, self.link.now):
                         self._reasons[address] = conflict
                         raise NodeLostError("refused", conflict) from None
+                self.gives_up_at += self.link.now - began_at  # or a short timeout would always end before the switch
             self.begin_outage()
 
     def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:

@@ -19,6 +19,8 @@ SKIP_S: Final = 2.0
 """Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
 SURVEY_S: Final = 0.5
 """Maximum seconds for which a connection waits to learn the cluster of another address, before it adopts one."""
+SURVEY_KEPT_S: Final = 30.0
+"""Seconds after its latest answer for which the survey of a copy can be continued. Then it begins anew."""
 
 
 def address_text(address: SocketAddress) -> str:
@@ -68,6 +70,7 @@ class NodeList:
         """By the ID of a copy, the addresses that have shown no conflict with it. They are kept from one request to the
         next, because a request's time limit may be too short to ask them all.
         """
+        self._cleared_at = -math.inf
         self._silent_at: Final[dict[SocketAddress, float]] = {}
         self.may_need_login = True
         """False if the latest connection without a login was served."""
@@ -93,12 +96,16 @@ class NodeList:
         """Note whether a node has served a connection without a login."""
         self.may_need_login = not is_served
 
-    def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
+    def to_survey(
+        self, address: SocketAddress, identity: ClusterIdentity, members: str, now: float
+    ) -> list[SocketAddress]:
         """Return the addresses to ask for their cluster, before that of the node at `address` is adopted.
 
         For the first cluster there are usually none, because the node lists all given ones among its `members`. Before
         a switch to a copy, all are asked: another client may have switched to a copy that has started meanwhile.
         """
+        if now >= self._cleared_at + SURVEY_KEPT_S:
+            self._cleared.clear()
         if self.cluster.id:
             may_switch = identity.id != self.cluster.id and not self._objection(identity)
             is_due = may_switch and self._are_all_others(address, self._failed_since_contact)
@@ -107,7 +114,7 @@ class NodeList:
         known = {address, *_parse(members)}
         return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
 
-    def note_survey(self, other: SocketAddress, found: Sighting | None, expected: ClusterIdentity) -> str:
+    def note_survey(self, other: SocketAddress, found: Sighting | None, expected: ClusterIdentity, now: float) -> str:
         """Note the cluster at an address, if any. Return the conflict with `expected`, if any.
 
         A cluster that is related to `expected` counts only if it serves. Otherwise a restore or a recovery has left the
@@ -117,6 +124,7 @@ class NodeList:
         counts = found and (found.serves if found.cluster.is_related_to(expected) else not self.cluster.id)
         seen = self._surveyed[other] = found.cluster.id if found and counts else ""
         if seen in {"", expected.id}:
+            self._cleared_at = now
             self._cleared.setdefault(expected.id, set()).add(other)
             return ""
         self._cleared.clear()

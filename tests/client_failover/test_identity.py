@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from client_failover.connection import ResumableConnection
-from client_failover.nodes import NodeList
+from client_failover.nodes import SURVEY_KEPT_S, NodeList
 from kvstore.keyspace.ancestry import ANCESTORS_MAX, with_ancestor
 from protocol.resp import replies
 from protocol.resp.parser import Limits, RequestParser
@@ -258,6 +258,29 @@ def test_client_follows_a_copy_although_no_single_request_has_the_time_to_ask_al
     Connection(world).call()
     world.put(a=Node("B A", "a:1"), **dict.fromkeys("bcde", FROZEN))
     assert [Connection(world, timeout_s).call(limit_s=limit_s) for _ in range(15)][-1] == "+B"
+
+
+@pytest.mark.parametrize("returned", ["A", "C A"])
+def test_client_that_was_idle_does_not_switch_on_the_answers_of_an_old_survey(returned) -> None:
+    world = World("abcde", **{host: Node("A", "a:1 b:1 c:1 d:1 e:1") for host in "abcde"})
+    Connection(world).call()
+    world.put(a=Node("B A", "a:1"), **dict.fromkeys("bcde", FROZEN))
+    for _ in range(4):  # the last one asks b, and runs out of time
+        Connection(world).call(limit_s=2)
+    world.now += SURVEY_KEPT_S
+    world.put(b=Node(returned, "b:1"))
+    Connection(world).call()
+    assert world.nodes.cluster.id == "A"
+
+
+def test_client_with_rare_requests_follows_a_copy_although_the_survey_outlasts_its_failover_timeout() -> None:
+    world = World("abcde", **{host: Node("A", "a:1 b:1 c:1 d:1 e:1") for host in "abcde"})
+    Connection(world).call()
+    world.put(a=Node("B A", "a:1"), **dict.fromkeys("bcde", FROZEN))
+    for _ in range(15):
+        world.now += SURVEY_KEPT_S
+        reply = Connection(world, timeout_s=1).call()
+    assert reply == "+B"
 
 
 def test_client_follows_a_copy_that_had_no_majority_while_its_cluster_served() -> None:

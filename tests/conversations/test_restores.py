@@ -19,5 +19,5 @@ def test_clients_choose_the_same_copy_or_none() -> None:
 @pytest.mark.repeat
 def test_runs_find_a_client_that_ignores_another_copy(monkeypatch) -> None:
     note = NodeList.note_survey
-    monkeypatch.setattr(NodeList, "note_survey", lambda self, other, _, expected: note(self, other, None, expected))
+    monkeypatch.setattr(NodeList, "note_survey", lambda self, other, _, *rest: note(self, other, None, *rest))
     assert any("split" in play(seed).finding for seed in range(100))

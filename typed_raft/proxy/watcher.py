@@ -250,9 +250,10 @@ class Watcher:
 
     async def _admit(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> None:
         """Adopt the cluster of a node, or raise `_UnfitError`."""
-        others = self._nodes.to_survey(address, identity, members)
+        now = asyncio.get_running_loop().time
+        others = self._nodes.to_survey(address, identity, members, now())
         for other, found in zip(others, await self._identities(others, SURVEY_S), strict=True):
-            if conflict := self._nodes.note_survey(other, found, identity):
+            if conflict := self._nodes.note_survey(other, found, identity, now()):
                 raise _UnfitError(conflict)
         if objection := self._nodes.admit(address, identity):
             raise _UnfitError(objection)
