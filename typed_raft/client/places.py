@@ -11,7 +11,8 @@ it takes few connections unless the application has allowed more.
   process together borrow at most a quarter of that limit.
 - Each second, it returns the borrowed places that are free, and closes their connections. Whoever finds
   `max_connections` used up waits for that, instead of failing.
-- The requests of locks and ephemeral keys have separate places, so that no burst delays a renewal.
+- The requests of locks and ephemeral keys have separate places, so that no burst delays a renewal. They too are 48,
+  but at most the rest of `max_connections`.
 
 These take no place, because they keep their connection for as long as the application likes: blocking commands,
 subscribers, a pipeline after `WATCH`, and `client()`. Neither does the main thread of a blocking client.
@@ -52,12 +53,13 @@ def new_places(
     """
     files = open_files_max()
     own = min(OWN_MAX, max_connections - max_connections // 4)
+    for_locks = min(OWN_MAX, max(max_connections - own, 1))
     most = min(PLACES_MAX, files // 6, max_connections // 2) if max_connections < NO_MAX_CONNECTIONS else own
 
     def has_room(now: float) -> bool:
         return in_use() < max_connections // 2 and not has_failure(now)
 
-    return Places(own, most, files // 4, has_room), Places(own, most // 2, files // 4, has_room)
+    return Places(own, most, files // 4, has_room), Places(for_locks, most // 2, files // 4, has_room)
 
 
 class Event(Protocol):
