@@ -57,7 +57,7 @@ def machine_for(options: Options, restored: Sequence[RestoredChunk | Restored]) 
             require_fit(machine, write, index)
     except MachineError as error:
         raise MachineError(f"{Path(options.data or '', options.me)} cannot be used: {error}.") from None
-    if machine is not None and machine.reading.problem:
+    if machine is not None and machine.omission:
         sys.stderr.write(f"{machine.omission}.\n")
     return machine
 

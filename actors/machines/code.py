@@ -37,10 +37,13 @@ class _Source(NamedTuple):
 class Code:
     """The code of the state class `cls`, and of the `others` of its imported modules. Raises MachineError.
 
+    `serves_others` is True if those add requests to the ones in the state's module.
     With `as_in_2_1`, it has the digest and the `decimal` context that a replica of 2.1.0 had under this interpreter.
     """
 
-    def __init__(self, cls: type, others: Collection[str] = (), *, as_in_2_1: bool = False) -> None:
+    def __init__(
+        self, cls: type, others: Collection[str] = (), *, serves_others: bool = False, as_in_2_1: bool = False
+    ) -> None:
         digest, trees = hashlib.blake2b(cls.__qualname__.encode(), digest_size=6), dict[_Source, ast.Module]()
         for name in cls.__module__, *others:
             if not (file := getattr(module := sys.modules[name], "__file__", None)):
@@ -53,7 +56,7 @@ class Code:
         for source, tree in trees.items():
             read = parsed(source.path, sys.flags.optimize) if as_in_2_1 and sys.flags.optimize else tree
             digest.update(ascii(_outline(read)).encode())
-        if set(others) - {cls.__module__}:  # the trees may be the same, if the state's module imports those lazily
+        if serves_others:  # the trees may be the same, if the state's module imports those lazily
             digest.update(b"package")
         self.initial_context: Final = _current_context()
         """The `decimal` context as the modules have left it, in which the first state is made."""

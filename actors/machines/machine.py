@@ -5,17 +5,16 @@ those whose method `query` does. The outcome of a request is the JSON `{"result"
 ValueError, or `{"error": "..."}` after any other exception. Nothing is rolled back, so a ValueError after a change is
 an error too.
 
-Stored data runs as it was written: its digest selects the `Reading` of the code.
+Stored data runs as it was written: its digest shows whether the code is to run as in 2.1.0.
 """
 
 import hashlib
 import sys
 from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import is_dataclass
 from decimal import localcontext
-from functools import cache
+from functools import cache, cached_property
 from importlib import import_module
 from inspect import isabstract, unwrap
 from pathlib import Path
@@ -49,33 +48,22 @@ class RequestClass(NamedTuple):
     result: Codec
 
 
-class Reading(NamedTuple):
-    """One way to make a machine of the same files. Two that may compute differently have different digests."""
-
-    has_package: bool = True
-    """False if only the requests in the state's module count, and the rest of its package is not imported."""
-    as_in_2_1: bool = False
-    """See `Code`."""
-    problem: str = ""
-    """The reason why the rest of the package could not be used."""
-
-
-_WHOLE: Final = Reading()
-_OF_ONE_MODULE: Final = (Reading(has_package=False, as_in_2_1=True), Reading(has_package=False))
-
-
 class Machine:
-    """The requests of the state class `cls`, and the JSON of its values. Raises MachineError."""
+    """The requests of the state class `cls`, and the JSON of its values. Raises MachineError.
 
-    def __init__(self, cls: object, reading: Reading = _WHOLE) -> None:
+    With `as_in_2_1`, only the requests in the state's module count, and the rest of its package is not imported.
+    """
+
+    def __init__(self, cls: object, *, as_in_2_1: bool = False) -> None:
         if not (isinstance(cls, type) and is_dataclass(cls)):
             raise MachineError(f"the state of a machine must be a class with @dataclass, which {cls!r:.60} is not")
         self.cls: Final[type] = cls
         self.name: Final = f"{cls.__module__}:{cls.__qualname__}"
-        self.reading: Final = reading
-        found = _requests_of(cls, has_package=reading.has_package)
-        modules = dict.fromkeys(module for module, *_ in found.values())
-        self._code: Final = Code(cls, modules, as_in_2_1=reading.as_in_2_1)
+        self.as_in_2_1: Final = as_in_2_1
+        others = [] if as_in_2_1 else _imported_modules(cls)
+        found = _requests_of(cls, others)
+        serves_others = any(module != cls.__module__ for module, *_ in found.values())
+        self._code: Final = Code(cls, others, serves_others=serves_others, as_in_2_1=as_in_2_1)
         self.digest: Final = self._code.digest
         self._state: Final = Snapshots(cls, self._code)
         self.requests: Final = {
@@ -99,22 +87,18 @@ class Machine:
         place = f"the module {self.cls.__module__} or its package"
         return f"a command is a dataclass in {place} with {method}, and a query has `query`"
 
-    @property
+    @cached_property
     def omission(self) -> str:
-        """A sentence if the requests in the rest of the state's package are not served; otherwise empty."""
-        module = self.cls.__module__
-        if self.reading.has_package or not hasattr(sys.modules.get(module.partition(".")[0]), "__path__"):
-            return ""
-        reason = self.reading.problem or "the stored data was written without those of other modules"
-        return f"Only the requests in the module {module} are served, because {reason}"
+        """A sentence if other modules of the state's package have requests that are not served; otherwise empty."""
+        own = vars(sys.modules[self.cls.__module__]).keys()
+        modules = modules_with_requests(self.cls, _METHODS.values()) if self.as_in_2_1 else {}
+        omitted = [module for module, names in modules.items() if module != self.cls.__module__ and names - own]
+        reason = "the stored data was written without them"
+        return f"The requests in {', '.join(omitted)} are not served, because {reason}" if omitted else ""
 
-    def explained(self, text: str) -> MachineError:
+    def _explained(self, text: str) -> MachineError:
         """Return an error with `text` and the `omission`, which may be its cause."""
         return MachineError(f"{text}. {self.omission}" if self.omission else text)
-
-    def reading_for(self, digest: str) -> Reading | None:
-        """Return the reading of only the state's module that has this digest, if there is one."""
-        return _reading_for(self.cls, digest)
 
     def new_state(self) -> Any:  # noqa: ANN401
         """Return the state before the first command."""
@@ -146,7 +130,7 @@ class Machine:
             raise MachineError(f"{request.__name__} is a class: send an instance, {request.__name__}(...)")
         name = type(request).__name__
         if (known := self.requests.get(name)) is None or known.cls is not type(request):
-            raise self.explained(f"{name} is no request of {self.cls.__name__}: {self._rule}")
+            raise self._explained(f"{name} is no request of {self.cls.__name__}: {self._rule}")
         arguments = known.arguments.dump(request)
         self.decode(known.kind, name, arguments)
         return known.kind, name, arguments
@@ -155,7 +139,7 @@ class Machine:
         """Return the request that `encode` has described."""
         if (known := self.requests.get(name)) is None or known.kind != kind:
             others = ", ".join(f"the {each.kind} {name}" for name, each in self.requests.items())
-            raise self.explained(f"{self.cls.__name__} has no {kind} {name[:40]!r}; it has {others}")
+            raise self._explained(f"{self.cls.__name__} has no {kind} {name[:40]!r}; it has {others}")
         if len(arguments.encode()) > _ARGUMENTS_BYTES_MAX:
             raise MachineError(f"{name} has more than {_ARGUMENTS_BYTES_MAX:,} bytes of JSON")
         return known.arguments.load(arguments)
@@ -201,20 +185,14 @@ class Machine:
         return f"{self.name}@{self.digest}"
 
 
-def _reading_for(cls: type, digest: str) -> Reading | None:
-    return next((each for each in _OF_ONE_MODULE if Code(cls, as_in_2_1=each.as_in_2_1).digest == digest), None)
+def digest_in_2_1(cls: type) -> str:
+    """Return the digest of the machine that runs `as_in_2_1`."""
+    return Code(cls, as_in_2_1=True).digest
 
 
 @cache
 def _machine_of(cls: type, stored: str) -> Machine:
-    if stored and is_dataclass(cls) and (reading := _reading_for(cls, stored)) is not None:
-        return Machine(cls, reading)
-    try:
-        return Machine(cls)
-    except MachineError as error:
-        with suppress(MachineError):  # the state's module may be a machine by itself
-            return Machine(cls, Reading(has_package=False, problem=str(error)))
-        raise
+    return Machine(cls, as_in_2_1=bool(stored) and is_dataclass(cls) and stored == digest_in_2_1(cls))
 
 
 def machine_of(cls: type | Machine) -> Machine:
@@ -225,7 +203,7 @@ def machine_of(cls: type | Machine) -> Machine:
 def machine_from(environment: Mapping[str, str], stored: str = "") -> Machine | None:
     """Import the class in `RAFT_MACHINE`, also from the working directory; None if unset. Raises MachineError.
 
-    The digest of `stored` data selects the reading. Without data, `MODULE:CLASS@DIGEST` may do that.
+    The digest of `stored` data decides whether it runs as in 2.1.0. Without data, `MODULE:CLASS@DIGEST` may do that.
     """
     if not (name := environment.get(VARIABLE)):
         return None
@@ -237,10 +215,13 @@ def machine_from(environment: Mapping[str, str], stored: str = "") -> Machine | 
         sys.path.append(str(Path.cwd()))
     path, _, named = name.partition("@")
     try:
-        return _machine_of(resolve_name(path), stored or named)
+        machine = _machine_of(resolve_name(path), stored or named)
     except Exception as error:
         reason = error if isinstance(error, MachineError) else f"{type(error).__name__}: {error}"
         raise MachineError(f"{VARIABLE}={name} cannot be used: {reason}{_file_note(name)}") from error
+    if named and not stored and named != machine.digest:
+        raise MachineError(f"{VARIABLE}={name} names other code than {machine.label}: run it, or remove @{named}")
+    return machine
 
 
 def _file_note(name: str) -> str:
@@ -261,20 +242,25 @@ def _outcome(kind: str, text: str) -> str:
     return json.encode({kind: text[:300].encode(errors="replace").decode()}).decode()
 
 
-def _requests_of(state: type, *, has_package: bool) -> dict[str, tuple[str, type, Kind, object]]:
+def _imported_modules(state: type) -> list[str]:
+    """Import the modules of the state's package that have requests, and return their names."""
+    try:
+        modules = sorted(modules_with_requests(state, _METHODS.values()))
+        for each in modules:
+            import_module(each)
+    except (Exception, SystemExit) as error:
+        raise MachineError(f"a module with requests of {state.__name__} cannot be imported: {error!r}") from error
+    return modules
+
+
+def _requests_of(state: type, others: list[str]) -> dict[str, tuple[str, type, Kind, object]]:
     """Return, by name, the module that has each request, its class, its kind and the type of its result.
 
     A request in the state's module hides any other of its name.
     """
     found: dict[str, tuple[str, type, Kind, object]] = {}
-    try:
-        others = [
-            import_module(each) for each in (modules_with_requests(state, _METHODS.values()) if has_package else ())
-        ]
-    except (Exception, SystemExit) as error:
-        raise MachineError(f"a module with requests of {state.__name__} cannot be imported: {error!r}") from error
     own = sys.modules[state.__module__]
-    for module in own, *(each for each in others if each is not own):
+    for module in own, *(sys.modules[each] for each in others if each != state.__module__):
         for cls in [each for each in vars(module).values() if isinstance(each, type) and is_dataclass(each)]:
             for kind, result in () if isabstract(cls) else _methods_of(cls, state):
                 if module is own or cls.__name__ not in found:

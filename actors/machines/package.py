@@ -18,10 +18,10 @@ from actors.machines.code import imports, last_name, parsed
 _NEVER: Final = re.compile(r"__main__|__pycache__|conftest|tests?|test_.*|.*_tests?")
 
 
-def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
-    """Return the modules with a dataclass that has or inherits one of `methods`, annotated with the class `state`."""
+def modules_with_requests(state: type, methods: Collection[str]) -> dict[str, set[str]]:
+    """Return, by module, the dataclasses that have or inherit one of `methods`, annotated with the class `state`."""
     modules, tree_of = dict(_modules_beside(state.__module__)), cache(_tree)
-    states, requests, found, known = {state.__name__}, set[str](), set[str](), 0
+    states, requests, found, known = {state.__name__}, set[str](), dict[str, set[str]](), 0
     texts = {name: _text(path) for name, path in modules.items()}
     while known < (known := len(states) + len(requests)):
         for name, path in modules.items():
@@ -35,14 +35,14 @@ def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
             if defined and (name in found or imports(name, path, state.__module__)):
                 requests.update(each.name for each in defined)
                 if any(each.decorator_list or each.bases for each in defined):  # or else none is a dataclass
-                    found.add(name)
-    return sorted(found)
+                    found[name] = {each.name for each in defined}
+    return found
 
 
 def _may_matter(text: bytes, methods: Collection[str], states: set[str], requests: set[str]) -> bool:
     """Return False if a module can define neither a request nor an alias. That spares parsing a large package."""
     for name in (each for each in states | requests if each.encode() in text):
-        use = rf"def\s+({'|'.join(methods)})\b" if name in states else rf"class\s[^(\n]*\([^)]*{name}(?!\w)"
+        use = rf"def\s+({'|'.join(methods)})\b" if name in states else r"class\s"
         if re.search(rf"{use}|{name}\s+as\b|=[\s(]*\S*{name}(?![\w(])".encode(), text):
             return True
     return False

@@ -188,7 +188,8 @@ def _differ_in_fields(state: Shape, code: Code) -> bool:
     shapes = state.reached()
     for shape in shapes:  # the list grows
         rivals = {*shape.classes, *(each for cls in shape.classes for each in code.subclasses(cls))}
-        if len({frozenset(each.name for each in fields(cls) if each.init) for cls in rivals}) < len(rivals):
+        optional = {each.name for cls in rivals for each in fields(cls) if not each.init}  # JSON may have or lack them
+        if len({frozenset(each.name for each in fields(cls)) - optional for cls in rivals}) < len(rivals):
             return False
         for cls in rivals:
             with suppress(MachineError):  # a subclass that is never stored may have any field

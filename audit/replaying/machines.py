@@ -18,7 +18,7 @@ class ReplayedMachine(Machine):
     """The current code of a machine, under the digest of the recorded code, so that the recorded log fits it."""
 
     def __init__(self, machine: Machine, digest: str) -> None:
-        super().__init__(machine.cls, machine.reading)
+        super().__init__(machine.cls, as_in_2_1=machine.as_in_2_1)
         self.digest = digest  # type: ignore[misc]  # final everywhere but in a replay
         self.on_crash: Callable[[Crash, Exception], object] = lambda _crash, _error: None
         """Called at once after a request has crashed, while the state is as the request has left it."""

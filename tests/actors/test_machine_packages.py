@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import DefaultContext, localcontext
 from importlib import invalidate_caches
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +15,7 @@ from actors.machines.code import parsed
 from actors.machines.errors import MachineError
 from actors.machines.machine import machine_from
 from messages.entry import Write
+from node_process.persistence import machine_for
 from tests.layout import ROOT
 
 HEAD = "from dataclasses import dataclass\n"
@@ -21,6 +23,7 @@ BOOK = HEAD + "@dataclass\nclass Book:\n    orders: int = 0\n"
 PLACE = HEAD + "@dataclass\nclass Place:\n    def apply(self, book: Book) -> int:\n        return 1\n"
 IMPORT = "from börse.book import Book\n"
 CANCEL = PLACE.replace("Place", "Cancel")
+BUY = PLACE.replace("Place", "Buy")
 TRAP = "raise SystemExit('imported')\n"
 
 
@@ -66,7 +69,7 @@ def test_request_is_found_in_any_module_of_the_package(load, modules) -> None:
 
 
 def test_request_that_inherits_its_method_is_found(load) -> None:
-    buy = HEAD + "from .commands import Place\n@dataclass\nclass Buy(Place): ...\n"
+    buy = HEAD + "from .commands import Place\n@dataclass\nclass Buy(  # (inherits)\n    Place\n): ...\n"
     assert set(load(buy=buy, commands=IMPORT + PLACE).requests) == {"Buy", "Place"}
 
 
@@ -132,7 +135,7 @@ def test_machine_in_one_module_keeps_its_digest_among_unrelated_files(load, tmp_
 
     monkeypatch.setattr(Path, "iterdir", listed)
     report = IMPORT + "class Report:\n    def query(self, book: Book): ...\n" + TRAP
-    others = {"report": report, "draft": IMPORT + PLACE, "private/commands": IMPORT + PLACE + TRAP}
+    others = {"report": report, "private/commands": IMPORT + PLACE + TRAP}
     assert load(book=BOOK + PLACE, **others).digest == first
 
 
@@ -155,15 +158,34 @@ def test_subclass_is_known_before_its_lazy_import_has_run(load) -> None:
         (IMPORT + CANCEL + "    tags: set[str]\n", "Cancel.tags is a set"),
     ],
 )
-def test_module_that_is_a_machine_by_itself_runs_without_an_unusable_package(load, other, reason) -> None:
-    machine = load(book=BOOK + PLACE, other=other)
-    assert list(machine.requests) == ["Place"]
-    with pytest.raises(
-        MachineError, match=f"Only the requests in the module börse.book are served, because .*{reason}"
-    ):
+def test_unusable_module_with_requests_stops_a_new_machine_but_not_stored_data(load, other, reason) -> None:
+    digest = load(book=BOOK + PLACE).digest
+    with pytest.raises(MachineError, match=reason):
+        load(book=BOOK + PLACE, other=other)
+    machine = load(digest, book=BOOK + PLACE)
+    assert (machine.digest, list(machine.requests)) == (digest, ["Place"])
+    with pytest.raises(MachineError, match=r"The requests in börse\.other are not served, because the stored data"):
         machine.decode("command", "Cancel", "{}")
-    repaired = load(machine.digest, book=BOOK + PLACE, other=IMPORT + CANCEL)
-    assert (repaired.digest, list(repaired.requests)) == (machine.digest, ["Place"])
+
+
+def test_replica_names_the_modules_that_its_data_leaves_out(load, capsys) -> None:
+    modules = {"book": BOOK + PLACE + "from .other import Cancel\n", "other": IMPORT + CANCEL}
+    digest = load(**modules).digest
+    machine_for(SimpleNamespace(load_machine=lambda _: load(digest, **modules)), ())
+    assert not capsys.readouterr().err
+    machine_for(SimpleNamespace(load_machine=lambda _: load(digest, **modules, buy=IMPORT + BUY)), ())
+    assert capsys.readouterr().err.startswith("The requests in börse.buy are not served")
+
+
+def test_module_whose_requests_are_hidden_has_the_same_effect_after_a_restart(load) -> None:
+    modules = {"book": BOOK + PLACE.replace("1", "Book.fee"), "draft": IMPORT + "Book.fee = 2\n" + PLACE}
+    machine = load(load(**modules).digest, **modules)
+    assert machine.execute(machine.new_state(), "command", "Place", "{}")[0] == '{"result":2}'
+
+
+def test_setting_with_the_digest_of_other_code_is_refused(load) -> None:
+    with pytest.raises(MachineError, match=r"names other code than .* remove @808f8314b922$"):
+        load(suffix="@808f8314b922", book=BOOK + PLACE)
 
 
 def test_stored_digest_keeps_the_requests_of_a_module_that_the_state_imports_lazily(load) -> None:
@@ -203,3 +225,13 @@ def test_subclass_slows_the_outline_only_if_json_does_not_tell_it_apart(load, bo
     limit = sys.modules["börse.book"].Limit(*[1] * is_plain)
     assert (machine.outline(machine.cls(limit)) == '{"orders":{"price":1}}') == is_plain
     assert machine.outline(machine.cls(limit)) != machine.outline(machine.cls(sys.modules["börse.book"].Order()))
+
+
+def test_checksum_tells_a_computed_field_from_a_given_one_of_another_subclass(load) -> None:
+    orders = "from dataclasses import field\n@dataclass\nclass Order: ...\n"
+    orders += "@dataclass\nclass Limit(Order):\n    size: int\n    price: int\n"
+    orders += "@dataclass\nclass Market(Order):\n    size: int\n"
+    orders += "    price: int = field(init=False, default_factory=int)\n"
+    machine = load(book=HEAD + orders + BOOK.replace("int = 0", "Order | None = None") + PLACE)
+    book = sys.modules["börse.book"]
+    assert machine.checksum(book.Book(book.Limit(1, 0))) != machine.checksum(book.Book(book.Market(1)))
