@@ -42,7 +42,7 @@ class CheckedCopy:
     """An instance of a machine, which is of no further use after a fault.
 
     It is rebuilt from its snapshot after each command, which exposes anything that a snapshot would lose. A twin that
-    is never rebuilt shows which command is not deterministic.
+    is never rebuilt shows which command is not deterministic. Without `sampling`, no check is left out.
     """
 
     def __init__(
@@ -56,7 +56,7 @@ class CheckedCopy:
         self._invariants: Final = invariants
         self._listener: Final = listener
         self._attributes: Final = class_attributes(machine)
-        self._sampling: Final = sampling or Sampling()
+        self._sampling: Final = sampling
         self._state: object = machine.new_state()
         self._twin: Final[object] = machine.new_state()
         self.snapshot = machine.snapshot(self._state)
@@ -100,8 +100,9 @@ class CheckedCopy:
 
     def _command(self, call: Call) -> Iterator[Fault]:
         machine, state, before = self._machine, self._state, self.snapshot
-        skips_large = self._sampling.skips(comparison := (call.name, "large attributes"))
-        self._sampling.note_cost(comparison)
+        skips_large = self._skips(comparison := (call.name, "large attributes"), call, before)
+        if self._sampling is not None:
+            self._sampling.note_cost(comparison)
         with self._attributes.watched(skips_large=skips_large):
             outcome, error = self._execute(state, call)
         if (fault := self._lost_attribute(call, before, outcome, state)) is not None:
@@ -120,9 +121,12 @@ class CheckedCopy:
             yield _differs(call, "state", self.outline, other)
         yield from self._broken_invariants(state, f"after {call}")  # the copy no longer uses `state`
 
+    def _skips(self, check: object, call: Call, snapshot: str) -> bool:
+        return self._sampling is not None and self._sampling.skips(check, call.arguments, snapshot)
+
     def _lost_attribute(self, call: Call, before: str, outcome: str, after: object) -> Fault | None:
         """Return a fault if a replica that has restarted from the snapshot `before` would do something else."""
-        if not (names := " or ".join(self._attributes.changed)) or self._sampling.skips(call.name):
+        if not (names := " or ".join(self._attributes.changed)) or self._skips(call.name, call, before):
             return None
         own, other = (outcome, outline_of(self._machine, after)), self._after_restart(call, before)
         if other == own or other != self._after_restart(call, before):  # then the cause is another, such as a clock
@@ -137,7 +141,7 @@ class CheckedCopy:
         with self._attributes.restarted():
             state = self._machine.load(snapshot)
             outcome = self._machine.execute(state, *call)[0]
-            if self._attributes.was_restart_costly():
+            if self._sampling is not None and self._attributes.was_restart_costly():
                 self._sampling.note_cost(call.name)
             return outcome, outline_of(self._machine, state)
 

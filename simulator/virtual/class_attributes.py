@@ -7,6 +7,7 @@ from copy import deepcopy
 from dataclasses import fields, is_dataclass
 from functools import cache
 from typing import Final, NamedTuple, NewType, TypeAliasType, get_args, get_origin, get_type_hints
+from zlib import crc32
 
 from actors.machines.machine import Machine
 
@@ -21,16 +22,17 @@ _LATER_EVERY: Final = 64
 
 
 class Sampling:
-    """Thins out a check that has been costly several times, such as one that makes a request fill its cache again."""
+    """Thins out a check that has been costly several times, such as one that makes a request fill its cache again.
+
+    The sample depends only on the request and the state, so a seed that runs alone makes the same checks, and more.
+    """
 
     def __init__(self) -> None:
         self._costly: Final = Counter[object]()
-        self._since: Final = Counter[object]()
 
-    def skips(self, check: object) -> bool:
-        """Return True if `check` is to be left out this time."""
-        self._since[check] += self._costly[check] >= _FIRST_CHECKS
-        return self._since[check] % _LATER_EVERY != 0
+    def skips(self, check: object, arguments: str, snapshot: str) -> bool:
+        """Return True if `check` is to be left out for a request with these `arguments`, in this state."""
+        return self._costly[check] >= _FIRST_CHECKS and crc32((arguments + snapshot).encode()) % _LATER_EVERY != 0
 
     def note_cost(self, check: object) -> None:
         """Count a costly run of `check`."""

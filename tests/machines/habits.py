@@ -77,6 +77,14 @@ class AddAliases:
 
 
 @dataclass(frozen=True)
+class Grow:
+    def apply(self, hosts: Hosts) -> bool:
+        Hosts.total += 1
+        hosts.hosts[str(len(hosts.hosts))] = Host()
+        return len(hosts.hosts) > 12 and bool(Host.aliases)
+
+
+@dataclass(frozen=True)
 class Lowest:
     def query(self, hosts: Hosts) -> str:
         return min(hosts.hosts)

@@ -37,7 +37,7 @@ class Trials:
         self.invariants: Final = invariants
         self.attributes: Final = class_attributes(machine)
         self.sampling: Final = Sampling()
-        """Shared by the runs of the search. Those that shrink a failure have their own, as the pasted test will."""
+        """Shared by the runs of the search. Those that shrink a failure make every check, as the pasted test will."""
         self.work = 0
         """A measure of the time spent, which is the same on every computer: roughly the bytes of JSON handled."""
         self._generator: Final = generator
