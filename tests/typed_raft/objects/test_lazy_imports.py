@@ -80,7 +80,7 @@ class Shop(Replicated):
             stock.take()
         raise Named if how == "named" else Unknown
 """,
-    "served.py": "lazy from shop import Shop",
+    "served.py": "from shop import Shop",
     "caller.py": """
 import sys, typed_raft
 from typed_raft.testing import LocalCluster
