@@ -9,8 +9,8 @@ it takes few connections unless the application has allowed more.
 - It uses borrowed places only while less than half of `max_connections` is in use for any purpose, and no node has
   failed or refused it recently. It has at most 1,000 places, or a sixth of the limit on open files. All clients of a
   process together borrow at most a quarter of that limit.
-- Each second, it returns the borrowed places that are free, and closes their connections. Whoever finds
-  `max_connections` used up waits for that, instead of failing.
+- Each second, it closes the additional connections that are idle, and lowers its limit accordingly. A request that
+  finds `max_connections` used up waits for that, instead of failing.
 - The requests of locks and ephemeral keys have separate places, so that no burst delays a renewal. They too are 48,
   but at most the rest of `max_connections`.
 
