@@ -46,10 +46,32 @@ ADAPTED: Final[Sequence[tuple[str, str, str]]] = (
     ("typed_raft/objects/test_rules.py", "nan would be read back as None", "nan at `price` is not finite"),
     ("typed_raft/objects/test_rehearse.py", 're.fullmatch(r"Read 307', 're.search(r"Read 307'),
     ("typed_raft/proxy/test_rest.py", "rest import UNCOUNTED_BYTES, Rest", "fast_path import UNCOUNTED_BYTES"),
-    ("conversations/tasks.py", "import PLACES", "import PLACES_MAX as PLACES"),
-    ("conversations/tasks.py", "places.PLACES", "places.PLACES_MAX"),
-    ("typed_raft/client/test_places.py", '"PLACES"', '"PLACES_MAX"'),
+    ("conversations/tasks.py", "import PLACES", "import OWN_MAX as PLACES"),
+    ("conversations/tasks.py", "places.PLACES", "places.OWN_MAX"),
+    ("typed_raft/client/test_places.py", '"PLACES"', '"OWN_MAX"'),
     ("typed_raft/client/test_places.py", "Places, may_block", "Places"),
+    ("typed_raft/client/test_redis_py.py", '"_lock"}', '"_lock", "_in_use_connections", "_available_connections"}'),
+    # A node that must not be restarted exits with code 3, as the changelog says.
+    ("typed_raft/cli/test_members.py", "in second.output) == (2, True)", "in second.output) == (3, True)"),
+    ("typed_raft/cli/test_advice.py", 'DIVERGED")])) == (2, 1)', 'DIVERGED")])) == (3, 1)'),
+    ("typed_raft/cli/test_advice.py", "in refused.output) == (2, False)", "in refused.output) == (3, False)"),
+    ("typed_raft/cli/test_interruptions.py", 'RepairableStorage, "sync"', 'RepairableStorage, "advance_snapshot"'),
+    ("typed_raft/cli/test_interruptions.py", "Make room for two more copies", "Free some space"),
+    # A machine's snapshot keeps these three values exactly, so they are no longer mistakes.
+    ("typed_raft/testing/test_virtual.py", '(Make("inf"), ', "# "),
+    ("typed_raft/testing/test_virtual.py", '(Make("int"), ', "# "),
+    ("typed_raft/testing/test_virtual.py", '(Make("Counter"), ', "# "),
+    ("typed_raft/testing/test_virtual.py", "come back as the list", "its annotation is list"),
+    ("typed_raft/testing/test_virtual.py", r"Expected `str`, got `int` - at `Notes.texts\[0\]`", "annotation is str"),
+    # `explore` finds a clock before it starts a cluster, unless that first pass is turned off.
+    ("typed_raft/testing/test_exploring.py", "Entry .*, Make", "The command Make"),
+    ("typed_raft/testing/test_exploring.py", "answers Ask .* where a single copy has", "Ask .* is not deterministic"),
+    (
+        "typed_raft/testing/test_exploring.py",
+        "read_its_trail(tmp_path, monkeypatch, capsys) -> None:",
+        "read_its_trail(tmp_path, monkeypatch, capsys) -> None:\n"
+        '    monkeypatch.setattr("typed_raft.testing.exploring._LENGTHS", ())',
+    ),
 )
 """The changes that keep tests running: a file in the `tests` of `PREVIOUS`, its text, and the replacement."""
 
