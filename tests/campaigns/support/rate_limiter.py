@@ -33,7 +33,7 @@ def check_rate_limiter(packages: Path, directory: Path) -> Iterator[str]:
         server = packages / "venv/bin/uvicorn", "rate_limiter:app", "--workers=2", f"--port={port}", "--no-access-log"
         command = "env", f"REDIS_URL=redis://{proxy.address}", *server
         with running(command, directory / "uvicorn.log", ROOT / "examples/frameworks"), ThreadPoolExecutor(32) as pool:
-            until(lambda: _status(port, "/docs"), "uvicorn does not serve")
+            until(lambda: _status(port, "/missing") == 404, "uvicorn does not serve")  # the limiter does not count it
             leader, statuses = nodes.leader(), Counter[int | None]()
             for status in pool.map(_status, [port] * REQUESTS):
                 statuses[status] += 1
