@@ -10,11 +10,12 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-REQUIREMENTS = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
+_MSGSPEC = (0, 22) if os.environ.get("RAFT_MACHINE") else (0, 20)
+REQUIREMENTS = {"msgspec": (_MSGSPEC, ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
 """Required packages: the minimum version, and the first one that is refused, if any.
 
 `pyproject.toml` installs only tested releases. A later one that is already installed may well work, so it is accepted.
-Only replicated objects need a newer msgspec.
+The key-value map works with an older msgspec. With that, a user's machine could give other results than on its peers.
 """
 
 

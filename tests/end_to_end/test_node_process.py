@@ -304,6 +304,15 @@ def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_pat
 
 
 @pytest.mark.processes
+def test_replica_of_a_machine_needs_a_newer_msgspec(tmp_path):
+    python = python_with(tmp_path / "old", "msgspec-0.21.1", "pykka-4.5.0", "structlog-25.5.0")
+    command = [python, copy_without_environment(tmp_path), "9000", "0000", "0001"]
+    environment = {**PLAIN, "RAFT_MACHINE": "locks:Locks"}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
+    assert (done.returncode, "at least msgspec 0.22, " in done.stderr) == (2, True)
+
+
+@pytest.mark.processes
 def test_replica_accepts_the_oldest_packages_that_0_10_0_accepted(tmp_path: Path) -> None:
     source = copy_without_environment(tmp_path).read_text().partition("    from node_process")[0]
     (tmp_path / "util").symlink_to(ROOT / "util")
