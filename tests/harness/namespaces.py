@@ -6,12 +6,12 @@ kernel removes the namespaces and all processes in them.
 
 import os
 import re
-import select
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -58,14 +58,12 @@ def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
-    """Kill `unshare` and wait for the init process of its PID namespace, whose exit ends all other processes there."""
+    """Kill the init process of the PID namespace. That ends all other processes there, and then `unshare`."""
     if sys.platform == "linux" and process.poll() is None:
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("ascii").split()
-        inside = [os.pidfd_open(int(child)) for child in children]
-        process.kill()
-        for each in inside:
-            select.select([each], [], [])
-            os.close(each)
+        with suppress(ProcessLookupError):
+            os.kill(int(children[0]) if children else process.pid, signal.SIGKILL)
+        process.wait()
 
 
 def _run(*command: str) -> None:
