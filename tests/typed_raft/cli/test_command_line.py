@@ -229,11 +229,9 @@ def test_mistyped_subcommand_gets_a_suggestion(wrong, right, capsys) -> None:
         ("status --usr app", "Did you mean --user?"),
         ("status a:1 --frobnicate", "arguments: --frobnicate"),
         ("start data --adress a:1", "Did you mean --address?"),
-        ("start data --reads leese", "Did you mean lease?"),
         ("archive a:1 backups --kepp 1d", "Did you mean --keep?"),
         ("restore a b --untill 5", "Did you mean --until?"),
         ("proxy a:1 --listn b:2", "Did you mean --listen?"),
-        ("audit verfy", "Did you mean verify?"),
         ("audit timeline --nodde 1", "Did you mean --node?"),
         ("audit --json summary x", "arguments: --json"),
         ("status a:1 b:2", "b:2. Separate several addresses with commas, without spaces."),
@@ -242,10 +240,18 @@ def test_mistyped_subcommand_gets_a_suggestion(wrong, right, capsys) -> None:
         ("explore --sedes 1", "Did you mean --seeds?"),
     ],
 )
-def test_mistyped_option_or_choice_gets_a_suggestion(line, end, capsys) -> None:
+def test_mistyped_option_gets_a_suggestion(line, end, capsys) -> None:
     with pytest.raises(SystemExit, match="2"):
         main(line.split())
     assert capsys.readouterr().err.endswith(f"{end}\n")
+
+
+@pytest.mark.parametrize(("line", "choice"), [("start data --reads leese", "lease"), ("audit verfy", "verify")])
+def test_mistyped_choice_gets_one_suggestion(line, choice, capsys) -> None:
+    """Since Python 3.15, argparse makes it in its own words."""
+    with pytest.raises(SystemExit, match="2"):
+        main(line.split())
+    assert re.findall(r"(?:Did you mean |maybe you meant ')(\w+)", capsys.readouterr().err) == [choice]
 
 
 @pytest.mark.processes
