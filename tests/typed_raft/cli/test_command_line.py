@@ -1,6 +1,7 @@
 """What all subcommands share: address lists, the default address, node names and suggestions."""
 
 import json
+import re
 import threading
 
 import hiredis
